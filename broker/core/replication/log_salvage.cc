@@ -128,13 +128,13 @@ void LogSalvage::add_entries(Lsn lsn, NodeId shard, cluster::EntriesItem item) {
 
 void LogSalvage::install(NodeId shard, const cluster::Snapshot& snapshot) {
     Tail& tail = tails_[shard];
-    const auto known = tail.entries.find(snapshot.index);
-    // A checkpoint begins with the member's own snapshot, which matches its entries.
-    if (snapshot.index <= tail.applied ||
-        (known != tail.entries.end() && known->second.entry.term == snapshot.term))
-        return;
-    tail.entries.clear();
-    tail.installed = snapshot.index;
+    tail.snapshot = snapshot.index;
+    if (snapshot.index <= tail.applied) return;
+    // One leader wrote all entries of a term in order. So the entries lead to the snapshot if the
+    // last one up to its index has its term, as is true of a checkpoint's own snapshot.
+    const auto after = tail.entries.upper_bound(snapshot.index);
+    if (after == tail.entries.begin() || std::prev(after)->second.entry.term != snapshot.term)
+        tail.entries.clear();
 }
 
 LogIndex LogSalvage::end_of(NodeId shard) const {
@@ -147,7 +147,8 @@ std::set<NodeId> LogSalvage::short_logs() const {
     for (const auto& [shard, end] : cut_.ends)
         if (!tails_.contains(shard)) out.insert(shard);
     for (const auto& [shard, tail] : tails_) {
-        const LogIndex last = tail.entries.empty() ? tail.installed : tail.entries.rbegin()->first;
+        const LogIndex last = std::max(
+            tail.snapshot, tail.entries.empty() ? LogIndex{} : tail.entries.rbegin()->first);
         if (tail.contiguous_end() < (cut_.ends.contains(shard) ? end_of(shard) : last))
             out.insert(shard);
     }

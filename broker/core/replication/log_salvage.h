@@ -63,7 +63,7 @@ private:
         /// These are the entries after `applied`.
         std::map<cluster::LogIndex, StoredEntry> entries;
         /// This is the index of the last snapshot that has replaced the log.
-        cluster::LogIndex installed;
+        cluster::LogIndex snapshot;
         /// This is the last commit that has changed the log or `applied`.
         storage::Lsn changed_in;
 

@@ -55,11 +55,21 @@ std::multiset<Bytes> restore_and_drain(SimCopy copy) {
     return drain_all(restored);
 }
 
+/// A member's metadata log is never empty, which would mean that its cluster has ended.
+GroupRecord members_checkpoint() {
+    cluster::LogRecordWriter record;
+    record.reset();
+    record.vote(cluster::Term{1}, {});
+    return {cluster::kMetadataGroup, 0, record.take().join(), true};
+}
+
 class BackupSimulation {
 public:
     explicit BackupSimulation(std::uint64_t seed) : random_(seed), nodes_(cluster_of(seed)) {
-        for (std::size_t node = 0; node < kBackupNodes; ++node)
+        for (std::size_t node = 0; node < kBackupNodes; ++node) {
             commits_.emplace_back(nodes_.node(node));
+            nodes_.node(node).checkpoint = members_checkpoint;
+        }
         nodes_.node(0).begin(ChangeDefinitions{{RaiseFeatureLevel{}}, {}});
         nodes_.run();
         for (const MovingQueue& queue : kMovingQueues) declare(queue);

@@ -127,6 +127,13 @@ TEST_F(LogSalvageTest, AnotherMembersSnapshotLeavesAGapUntilTheQueuesAreCopied) 
     EXPECT_EQ(salvage(), "+3-2");
 }
 
+TEST_F(LogSalvageTest, ASnapshotOfTheSameTermKeepsTheEntriesBeforeIt) {
+    const storage::Lsn cut = last();
+    store_snapshot(5, 1);
+    EXPECT_EQ(salvage({cut, up_to(2)}), "+2-1");
+    EXPECT_EQ(salvage({cut, up_to(3)}), "+2-1!");
+}
+
 TEST_F(LogSalvageTest, AStreamOffsetAfterTheCutIsLeftOutLikeASettle) {
     std::vector<StreamRecord::Counts> parts;
     StreamRecord::append_parts(parts, StreamSegment{1, 2});
