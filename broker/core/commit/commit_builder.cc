@@ -389,7 +389,7 @@ void CommitBuilder::take_replicated(const Topology& topology, ShardLog& log) {
     for (Pending& pending : pending_) {
         const std::uint64_t written = next++;
         if (!find_live_targets(pending, queues)) continue;
-        if (!attached_ids_.empty()) write_attached_ids(log, written, nullptr);
+        if (!attached_ids_.empty()) write_earlier_ids(log, written);
         for (;;) {
             const auto first = std::ranges::find_if(live_targets_, [&](const Target& target) {
                 return shard_of(target) != cluster::NodeId{};
@@ -402,14 +402,14 @@ void CommitBuilder::take_replicated(const Topology& topology, ShardLog& log) {
                 });
             storage::RecordWriter& record =
                 write_to_shard(log, shard, written, pending, {of_shard, live_targets_.end()});
-            if (!attached_ids_.empty()) write_attached_ids(log, next, &record);
+            if (!attached_ids_.empty()) write_attached_ids(record, shard, written);
             ++replicated;
             live_targets_.erase(of_shard, live_targets_.end());
         }
         std::ranges::copy(live_targets_, targets_.begin() + pending.first_target);
         pending.target_count = static_cast<std::uint32_t>(live_targets_.size());
     }
-    write_attached_ids(log, messages_added_, nullptr);
+    write_earlier_ids(log, messages_added_);
     if (!pending_.empty()) feeds_shards_ = 2 * replicated > pending_.size();
     std::erase_if(dirty_.queues, [&](Queue* queue) {
         if (!queue->entry.replicated) return false;

@@ -149,6 +149,8 @@ private:
         std::uint64_t body_id = 0;
     };
     struct AttachedId {
+        void write_to(storage::RecordWriter& record) const;
+
         std::uint64_t message = 0;
         const Queue* queue = nullptr;
         std::array<QueueChanges::Counts, 2> parts;
@@ -176,8 +178,12 @@ private:
     static storage::RecordWriter& write_to_shard(
         ShardLog& log, cluster::NodeId shard, std::uint64_t written, const Pending& pending,
         std::span<const storage::Target> targets);
-    /// Writes the IDs of the messages before `end`: to `record`, or else to their shards' logs.
-    void write_attached_ids(ShardLog& log, std::uint64_t end, storage::RecordWriter* record);
+    /// Writes the message's IDs for the queues of `shard` to `record`, which is an entry of that
+    /// shard. Requires that the IDs of earlier messages are written.
+    void write_attached_ids(
+        storage::RecordWriter& record, cluster::NodeId shard, std::uint64_t message);
+    /// Writes the remaining IDs of the messages before `end` to the logs of their queues' shards.
+    void write_earlier_ids(ShardLog& log, std::uint64_t end);
     /// Those of its targets that are not settled, in live_targets_.
     bool find_live_targets(const Pending& pending, Queues& queues);
     /// Leaves those of pending_ and targets_ that the commit `lsn` is to have.

@@ -27,15 +27,28 @@ void CommitBuilder::forget_deduplication_ids(
     add_dirty(queue, deadline);
 }
 
+void CommitBuilder::AttachedId::write_to(storage::RecordWriter& record) const {
+    for (const QueueChanges::Counts& part : parts)
+        record.counts(queue->uid, part.seq, part.delivery_count, part.return_count);
+}
+
 void CommitBuilder::write_attached_ids(
-    ShardLog& log, std::uint64_t end, storage::RecordWriter* record) {
+    storage::RecordWriter& record, cluster::NodeId shard, std::uint64_t message) {
+    for (auto at = attached_ids_.begin(); at != attached_ids_.end() && at->message <= message;) {
+        if (at->queue->entry.home == shard) {
+            at->write_to(record);
+            at = attached_ids_.erase(at);
+        } else {
+            ++at;
+        }
+    }
+}
+
+void CommitBuilder::write_earlier_ids(ShardLog& log, std::uint64_t end) {
     for (; !attached_ids_.empty() && attached_ids_.front().message < end;
          attached_ids_.pop_front()) {
         const AttachedId& attached = attached_ids_.front();
-        const QueueEntry& queue = attached.queue->entry;
-        storage::RecordWriter& out = record ? *record : log.writer(queue.home, end);
-        for (const QueueChanges::Counts& part : attached.parts)
-            out.counts(queue.uid, part.seq, part.delivery_count, part.return_count);
+        attached.write_to(log.writer(attached.queue->entry.home, attached.message));
     }
 }
 

@@ -34,4 +34,11 @@ void Shards::check_invariants() const {
     }
 }
 
+void Shards::check_entry(const Shard& shard, const std::vector<QueueLogEntry>& changes) const {
+    for (const QueueLogEntry& change : changes) {
+        const QueueEntry* const queue = core_.topology.find_entry(queue_of(change));
+        ASSERT(!queue || queue->home == shard.id);
+    }
+}
+
 }  // namespace lvt::broker

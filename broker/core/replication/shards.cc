@@ -319,6 +319,8 @@ void Shards::apply(Shard& shard) {
             auto read = reader_.read_all(entry.payload);
             ASSERT(read.has_value());
             changes = std::move(*read);
+            // Only this node's own entries are checked, because version 0.4.0 breaks the rule.
+            if (shard.leads_term == log.at(index).term) check_entry(shard, changes);
             for (const QueueLogEntry& one : changes) note_committed(one);
         }
         shard.seen = index;

@@ -244,6 +244,8 @@ private:
     void write_all_committed(Shard& shard) {
         note_applied(shard, shard.unwritten.write_down_to(0));
     }
+    /// Asserts that the changes of a log entry concern only the shard's own queues.
+    void check_entry(const Shard& shard, const std::vector<QueueLogEntry>& changes) const;
     /// Allows the delivery of the entry's messages, if this node runs their queue.
     void note_committed(const QueueLogEntry& change);
     /// Returns how much a shortened log keeps for members that lag slightly.
