@@ -48,6 +48,7 @@ leveret_library(leveret_core CORE_HEADERS
         delivery/paging.cc
         delivery/queue_limits.cc
         delivery/requeue.cc
+        delivery/successors.cc
         delivery/table_runs.cc
         failover/replication_events.cc
         message/message_codec.cc
@@ -67,8 +68,10 @@ leveret_library(leveret_core CORE_HEADERS
         peer/remote_unacked.cc
         queue/cold_messages.cc
         record/deduplication_record.cc
+        record/filter_ids.cc
         queue/delayed_messages.cc
         queue/duplicate_filter.cc
+        queue/id_accounts.cc
         queue/key_table.cc
         queue/message_tail.cc
         queue/page_codec.cc

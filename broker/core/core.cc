@@ -3,6 +3,7 @@
 #include "broker/core/api/link_queues.h"
 #include "broker/core/core_state.h"
 #include "broker/core/definitions/cluster_state.h"
+#include "broker/core/delivery/deduplication.h"
 #include "broker/core/queue/page_codec.h"
 
 namespace lvt::broker {
@@ -269,6 +270,7 @@ TurnOutput& CoreState::end_turn(Time now) {
     if (core_.clustered()) catch_up_.resume();
     if (may_go_on()) sessions_.resume_yielded();
     if (!core_.events.empty()) event_exchange_.publish();
+    if (!core_.stopping) trim_caches(core_);
     do {
         dispatcher_.run_all();
         if (!transactions_.is_under_way() &&

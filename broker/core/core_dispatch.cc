@@ -4,6 +4,7 @@
 #include "broker/core/core_state.h"
 #include "broker/core/delivery/confirms.h"
 #include "broker/core/delivery/leases.h"
+#include "broker/core/delivery/successors.h"
 
 namespace lvt::broker {
 
@@ -64,6 +65,8 @@ void CoreState::dispatch_to_channel(ChannelState& channel, Command& command) {
         picker_.perform(channel, command);
     else if constexpr (std::is_same_v<Command, PublishOnce>)
         publish_once(channel, command);
+    else if constexpr (std::is_same_v<Command, AnnounceSettle>)
+        note_announced_settle(channel, command);
     else if constexpr (std::is_same_v<Command, Attach>)
         takeover_.attach(channel, command);
     else

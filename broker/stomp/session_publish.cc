@@ -206,6 +206,10 @@ void Session::publish_transaction() {
     for (const auto& [queue, declare] : transaction.queues) request(declare, kCommitChannel);
     for (MessagePtr& message : std::exchange(transaction.messages, {}))
         submit(Publish{parts_.id, kCommitChannel, false, 0, std::move(message), nullptr});
+    for (const auto& [delivery, outcome] : transaction.settlements) {
+        if (outcome == Outcome::requeue) continue;
+        submit(AnnounceSettle{parts_.id, kCommitChannel, kChannel, delivery.slot, delivery.index});
+    }
     request(amqp::TxCommit{}, kCommitChannel);
 }
 

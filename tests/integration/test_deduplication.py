@@ -1,14 +1,17 @@
-"""Queues with x-message-deduplication, through pika, the HTTP API, a backup and an upgrade."""
+"""Queues with x-message-deduplication, through pika, STOMP, links, a backup and an upgrade."""
 
 import subprocess
+import unittest
 import urllib.request
 
 import pika
 
 import leveret_broker
+import link_peers
 import released
 from cluster_nodes import OperateCase, connect, hang_up
 from leveret_broker import LEVERET, Broker, BrokerCase, needs_own_broker
+from stomp_case import StompCase
 
 CACHING = {"x-message-deduplication": True, "x-cache-size": 100}
 
@@ -71,15 +74,13 @@ class OneNode(BrokerCase):
                 delivery_mode=mode, headers={"x-deduplication-header": "a"}))
         self.assertEqual(["1", "2"], take_all(channel))
 
-    def test_a_move_leaves_what_the_target_would_drop(self):
+    def test_a_move_passes_the_filter(self):
         channel = self.channel()
         channel.queue_declare("q", durable=True)
         channel.queue_declare("target", durable=True, arguments=CACHING)
         publish(channel, "a", "a")
-        subprocess.run([LEVERET, "ctl", "--data-dir", self.broker.data_dir, "move_messages", "q",
-                        "target"], check=False, capture_output=True)
-        self.assertEqual(b"a", channel.basic_get("target", auto_ack=True)[2])
-        self.assertEqual(["a"], take_all(channel))
+        self.ctl("move_messages", "q", "target")
+        self.assertEqual([0, 2], [link_peers.depth(channel, name) for name in ("q", "target")])
 
     def test_a_queue_that_version_0_3_0_declared_with_invalid_arguments_opens(self):
         binary = released.Release("ca987cf").binary(self.directory)
@@ -99,6 +100,75 @@ class OneNode(BrokerCase):
         publish(channel, "new", "new")
         self.assertEqual(["old", "old", "new"], take_all(channel))
         channel.queue_declare("other", durable=True, arguments=arguments)
+
+
+@needs_own_broker
+class Stomp(StompCase):
+    def test_a_transaction_replaces_a_job_under_its_id(self):
+        channel = self.connect().channel()
+        channel.queue_declare("q", durable=True, arguments={"x-message-deduplication": True})
+        publish(channel, "job")
+        client = self.client()
+        client.send("SUBSCRIBE", {"destination": "/amq/queue/q", "id": "s", "ack": "client"})
+        ack = client.read().headers["ack"]
+        job = {"destination": "/amq/queue/q", "persistent": "true", "transaction": "t",
+               "x-deduplication-header": "job"}
+        client.send("BEGIN", {"transaction": "t"})
+        client.send("ACK", {"id": ack, "transaction": "t"})
+        client.send("SEND", job, b"next")
+        client.send("SEND", job, b"duplicate")
+        client.send("COMMIT", {"transaction": "t"})
+        client.send("SEND", {"destination": "/amq/queue/q"}, b"end")
+        self.assertEqual([b"next", b"end"], [client.read().body for _ in range(2)])
+
+
+@needs_own_broker
+class Links(unittest.TestCase):
+    IDS = [str(number) for number in range(20)]
+
+    def site(self, peer):
+        channel = peer.channel()
+        channel.queue_declare("q", durable=True, arguments=CACHING)
+        return channel
+
+    def await_depths(self, channels, depths):
+        link_peers.eventually(lambda: [link_peers.depth(one) for one in channels],
+                              lambda found: found == depths)
+
+    def test_shovels_take_messages_to_another_broker_and_back_unchanged(self):
+        here, there = link_peers.Leveret(self, "here"), link_peers.Leveret(self, "there")
+        channels = [self.site(here), self.site(there)]
+        publish(channels[0], *self.IDS)
+        count = len(self.IDS)
+        # The messages return to the first queue through a remote end, and then through a local one.
+        for number, (owner, source, destination, depths) in enumerate([
+                (here, "amqp://", there.uri, [0, count]), (there, "amqp://", here.uri, [count, 0]),
+                (here, "amqp://", there.uri, [0, count]),
+                (here, there.uri, "amqp://", [count, 0])]):
+            owner.set("shovel", f"s{number}", {
+                "src-uri": source, "src-queue": "q", "dest-uri": destination, "dest-queue": "q",
+                "src-delete-after": count})
+            self.await_depths(channels, depths)
+            link_peers.eventually(lambda: not owner.do("GET", "/parameters/shovel"))
+        publish(channels[0], *self.IDS)
+        self.assertEqual(count, link_peers.depth(channels[0]))
+        self.assertEqual([{"x-deduplication-header": one} for one in self.IDS],
+                         [one.headers for _, one, _ in link_peers.receive(channels[0], count)])
+
+    def test_federated_queues_bring_messages_back(self):
+        home = link_peers.Leveret(self, "home")
+        away = home.new_vhost("away")
+        channels = [self.site(home), self.site(away)]
+        home.federate(away, "queues")
+        away.federate(home, "queues")
+        publish(channels[0], *self.IDS)
+        crashing = away.channel()
+        deliveries = crashing.consume("q")
+        for _ in self.IDS:
+            next(deliveries)
+        crashing.connection.close()
+        got = link_peers.bodies(link_peers.receive(channels[0], len(self.IDS)))
+        self.assertEqual(self.IDS, [body.decode() for body in got])
 
 
 @needs_own_broker

@@ -125,23 +125,27 @@ void MoveJob::move(Queue& queue, const QueuedMessage& entry, Take&& take) {
     const MessagePtr message = entry.message;
     work_.add_message(message->properties().size(), message->body().size(), 1);
     QueueEntry* to = nullptr;
+    MessagePtr copy;
     if (request_.to != MoveMessages::To::nowhere) {
         to = target_of(queue, *message);
         if (!to) return;
         if (to->here && to->here.get() != &queue && to->here->refuses_when_full &&
             refusing_.refuses(*to->here, *message))
             return leave(fmt::format("queue '{}' is full", to->name));
-        if (to->here && to->here->duplicates &&
-            screen(core_, *to->here, *message).verdict == Screening::Verdict::duplicate)
-            return leave(fmt::format("queue '{}' would drop some as duplicates", to->name));
+        copy = request_.to == MoveMessages::To::where_it_died
+                   ? as_before_death(core_.pool, *message)
+                   : copy_of(core_.pool, *message);
+        copy.mutable_get()->set_provenance(Provenance::moved);
+        if (old_leader_may_drop(core_.topology, *to, *copy))
+            return leave(fmt::format(
+                "the leader of queue '{}' may drop some as duplicates until all nodes run version "
+                "0.5.0",
+                to->name));
     }
     const std::optional<QueuedMessage> taken = take();
     if (!taken) return;
     ++moved_;
     if (!to) return core_.settle(queue, taken->seq, *message);
-    const MessagePtr copy = request_.to == MoveMessages::To::where_it_died
-                                ? as_before_death(core_.pool, *message)
-                                : copy_of(core_.pool, *message);
     letters_.send(queue, *taken, copy, *to);
 }
 

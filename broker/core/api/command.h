@@ -315,9 +315,19 @@ struct DeliveriesTaken {
     std::uint64_t bytes = 0;
 };
 
+/// Says that the client will acknowledge or discard a delivery of another channel as soon as the
+/// transaction of `channel` is committed, as STOMP does. See delivery/successors.h.
+struct AnnounceSettle {
+    SessionId session;
+    ChannelId channel;
+    ChannelId delivered_on;
+    ConsumerSlot slot = 0;
+    DeliveryIndex index = 0;
+};
+
 using LaneCommandVariant = std::variant<
     Publish, Settle, DeliveriesTaken, Perform, Consume, Cancel, Recover, OpenChannel, CloseChannel,
-    Login, OpenVhost, CloseSession, Lease, TakeHeld, Attach, Pick, PublishOnce>;
+    Login, OpenVhost, CloseSession, Lease, TakeHeld, Attach, Pick, PublishOnce, AnnounceSettle>;
 
 /// What moves and destroys it is compiled once, not in each file that does so.
 class LaneCommand : public LaneCommandVariant {

@@ -2,7 +2,6 @@
 
 #include "broker/core/commit/queue_log.h"
 #include "broker/core/message/message_record.h"
-#include "broker/core/queue/duplicate_filter.h"
 #include "storage/large_commits.h"
 
 #include <algorithm>
@@ -106,7 +105,7 @@ void CommitBuilder::add_delivering(Queue& queue, Milliseconds deadline) {
 
 void CommitBuilder::settle(Queue& queue, Seq seq, const Message& message, Milliseconds deadline) {
     if (queue.duplicates) [[unlikely]]
-        queue.duplicates->release({seq, 1});
+        release_ids(queue, {seq, 1});
     if (!keeps(queue) || !message.persistent()) return;
     if (queue.record.settled().contains(seq) || !queue.changes.settle(seq)) return;
     queue.persistents.remove(message);
@@ -132,7 +131,7 @@ void CommitBuilder::settle_cold(Queue& queue, Milliseconds deadline) {
 }
 
 void CommitBuilder::settle_lost(Queue& queue, storage::SeqRun run, Milliseconds deadline) {
-    if (queue.duplicates) queue.duplicates->release(run);
+    if (queue.duplicates) release_ids(queue, run);
     queue.changes.settle_run(run);
     add_dirty(queue, deadline);
 }
@@ -485,7 +484,9 @@ void CommitBuilder::on_durable(Lsn lsn, const Topology& topology, std::vector<St
             else if (QueueRecord* const replica = topology.find_record(uid))
                 replica->apply(commit.last, entry);
             QueueEntry* const known = queue ? &queue->entry : topology.find_entry(uid);
-            if (const auto floor = known ? known->take_reclaimable() : std::nullopt)
+            if (!known) continue;
+            known->count_ids();
+            if (const auto floor = known->take_reclaimable())
                 out.emplace_back(ReclaimRequest{uid, *floor});
         }
         for (const NoteApplied& mark : commit.marks) recorded_[mark.origin] = mark.number;

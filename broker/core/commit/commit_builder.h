@@ -76,6 +76,8 @@ public:
         Milliseconds deadline);
     /// Requires that the ID's message was added last. They share an entry of a shard's log.
     void add_filter_id(Queue& queue, const FilterId& id, Milliseconds deadline);
+    /// Makes the queue's filter forget the IDs that end with these messages.
+    static void release_ids(Queue& queue, storage::SeqRun run);
     /// Forgets the IDs up to this sequence number.
     void forget_deduplication_ids(Queue& queue, std::uint64_t through, Milliseconds deadline);
     /// Has the next commit take the queue's changes.

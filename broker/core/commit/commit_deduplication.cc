@@ -1,5 +1,6 @@
 // These parts of CommitBuilder store deduplication IDs.
 #include "broker/core/commit/commit_builder.h"
+#include "broker/core/queue/duplicate_filter.h"
 
 namespace lvt::broker {
 
@@ -19,6 +20,11 @@ void CommitBuilder::add_filter_id(Queue& queue, const FilterId& id, Milliseconds
     if (queue.entry.replicated)
         return attached_ids_.push_back({messages_added_ - 1, &queue, parts});
     for (const QueueChanges::Counts& part : parts) queue.changes.note_counts(part);
+}
+
+void CommitBuilder::release_ids(Queue& queue, storage::SeqRun run) {
+    queue.duplicates->release(run);
+    queue.entry.count_ids();
 }
 
 void CommitBuilder::forget_deduplication_ids(

@@ -22,6 +22,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 namespace lvt::broker {
@@ -81,8 +82,10 @@ struct CoreContext {
     std::uint64_t retry_bytes = 0;
     /// The streams count here the memory of their newest messages.
     std::uint64_t stream_bytes = 0;
-    /// The queues count here the memory of their tables and of the IDs in their filters.
+    /// The queues count here the memory of their tables and of their deduplication IDs.
     std::uint64_t key_bytes = 0;
+    /// It must outlive the queues.
+    IdAccounts ids{key_bytes};
     StorageFindings findings;
     Topology topology;
     PinnedMemory pinned{topology, options.pinned_bytes_max, &key_bytes};

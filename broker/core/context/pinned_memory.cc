@@ -46,7 +46,7 @@ Bytes PinnedMemory::describe() const {
                          : fmt::format(
                                "; retained messages and deduplication IDs take {} (at most {})",
                                key_bytes(),
-                               limit_ / 2));
+                               key_bytes_max()));
 }
 
 amqp::AmqpError PinnedMemory::refusal(std::uint64_t bytes) const {

@@ -31,6 +31,8 @@ public:
     std::uint64_t client_bytes() const { return clients_; }
     std::uint64_t transaction_bytes() const { return transactions_; }
     std::uint64_t key_bytes() const { return keys_ ? *keys_ : 0; }
+    /// Returns 0 if there is no limit.
+    std::uint64_t key_bytes_max() const { return limit_ / 2; }
     std::uint64_t total() const {
         return definition_bytes() + clients_ + transactions_ + key_bytes();
     }
@@ -53,7 +55,7 @@ public:
     bool transactions_fit() const { return fits(transactions_, 0); }
     bool keys_fit(std::uint64_t bytes) const {
         return bytes == 0 || limit_ == 0 ||
-               (key_bytes() + bytes <= limit_ / 2 && fits(key_bytes(), bytes));
+               (key_bytes() + bytes <= key_bytes_max() && fits(key_bytes(), bytes));
     }
 
     /// Returns a sentence about the budget and its use, for error messages.

@@ -31,11 +31,22 @@ struct TransactedPublish {
     std::vector<storage::QueueUid> pinned;
 };
 
+/// The deduplication ID of an unacknowledged message. See delivery/successors.h.
+struct HeldId {
+    storage::QueueUid queue;
+    DeduplicationKey key{};
+
+    auto operator<=>(const HeldId&) const = default;
+};
+using HeldIds = std::map<std::pair<ConsumerSlot, DeliveryIndex>, HeldId>;
+
 /// What a channel does at tx.commit, each kind in the order in which it came.
 struct Transaction {
     MemoryShare memory;
     std::vector<TransactedPublish> publishes;
     std::vector<Settle> settles;
+    /// These IDs end with the settles, and no publish of the transaction has taken them over yet.
+    std::set<HeldId> ending_ids;
     /// Replicated queues that it publishes to: its commit waits until they are served.
     std::set<storage::QueueUid> replicated;
     /// Its commit takes several turns, and so many of its publishes are done.
@@ -87,6 +98,8 @@ struct ChannelState {
     std::vector<std::unique_ptr<Consumer>> consumers;
     /// Slot 0.
     UnackedList gets;
+    /// It is null until the channel has received a message whose ID ends with it.
+    std::unique_ptr<HeldIds> held_ids;
 
     // Evidence that a returned message was in the client's hands, and counts as failed.
     std::uint64_t next_ordinal = 0;
@@ -203,6 +216,8 @@ struct SessionState : Principal {
     bool internal = false;
     bool owner = false;
     bool renounces_monitoring = false;
+    /// The client is a link or a drain, which deletes the originals of what it publishes.
+    bool is_mover = false;
 
     /// Its publishes go into the queue that their channel declared last: see Publishing::import_message.
     bool moves_in() const { return owner && !internal && mechanism != kDirectMechanism; }

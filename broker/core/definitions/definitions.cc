@@ -191,10 +191,7 @@ void Definitions::carry_out(PutQueue& command) {
     }
     if (!queue.exclusive) return;
     // The declaring connection may have closed by now.
-    if (!client_ || client_->closing) {
-        ownerless_.push_back(queue.uid);
-        return;
-    }
+    if (!client_ || client_->closing) return ownerless_.push_back(queue.uid);
     queue.owner = client_;
     client_->exclusive_queues.push_back(queue.uid);
 }

@@ -134,6 +134,7 @@ RemoteMoves DeadLetters::dead_letter(
     parts.body_size = message.body().size();
     parts.priority = message.priority();
     parts.persistent = message.persistent();
+    parts.provenance = Provenance::moved;
     MessagePtr copy = MessageBuilder::build(core_.pool, parts, message.body());
     if ((message.hides_bcc() && !key) || deaths.hide_deaths()) copy.mutable_get()->hide_bcc();
     return forward(queue, exchange, copy, &deaths, arrivals);

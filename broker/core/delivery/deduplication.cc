@@ -15,9 +15,14 @@ namespace {
 constexpr ByteView kDefaultIdHeader = "x-deduplication-header";
 constexpr ByteView kIdTtlHeader = "x-cache-ttl";
 /// The timer frees expired IDs in batches, this long after the first one is due.
-constexpr Milliseconds kIdExpirySlack{1000};
+constexpr std::uint64_t kIdExpirySlackMs = 1000;
 /// No timer overflows with this wait.
 constexpr std::uint64_t kIdWaitMaxMs = std::uint64_t{1} << 42;
+/// One step evicts at most this many IDs, so that other clients wait for a millisecond or two.
+constexpr std::size_t kEvictedAtOnce = 4096;
+/// Each new ID evicts up to this many that are expired or surplus, which keeps up with any flood.
+constexpr std::size_t kEvictedPerId = 2;
+constexpr std::uint64_t kIdBytes = IdAccounts::kBytesPerId;
 
 amqp::TableView header_table(const Message& message) {
     return amqp::TableView(amqp::Properties(message.properties()).headers().value_or(ByteView()));
@@ -45,10 +50,6 @@ std::uint64_t cache_size_of(const QueueSettings& settings) {
     return settings.cache_size.value_or(0);
 }
 
-bool caches_ids(const QueueSettings& settings) {
-    return cache_size_of(settings) > 0 || settings.cache_ttl_ms.value_or(0) > 0;
-}
-
 std::uint64_t id_end_ms(const CoreContext& core, const Queue& queue, const Message& message) {
     std::uint64_t ttl = queue.entry.settings.cache_ttl_ms.value_or(0);
     if (const auto own = header_table(message).find(kIdTtlHeader); own && own->integer() > 0)
@@ -58,70 +59,161 @@ std::uint64_t id_end_ms(const CoreContext& core, const Queue& queue, const Messa
 
 void add_filter_id(CoreContext& core, Queue& queue, const FilterId& id, const Message& message) {
     queue.duplicates->add(id);
+    queue.entry.count_ids();
     // The ID of a transient message must not suppress the repetition after a crash has lost it.
     if (!core.commits.keeps(queue) || !message.persistent()) return;
     core.commits.add_filter_id(queue, id, core.now.monotonic + core.options.publish_interval);
 }
 
-/// Evicts the oldest cached IDs while `must_go(const FilterId&)` returns true.
+/// Evicts the oldest cached IDs while `must_go(const FilterId&)` returns true, but at most `most`.
 template <class MustGo>
-void evict_while(CoreContext& core, Queue& queue, MustGo must_go) {
+void evict_while(CoreContext& core, Queue& queue, std::size_t most, MustGo must_go) {
     DuplicateFilter& filter = *queue.duplicates;
     std::uint64_t last = 0;
-    while (filter.oldest() && must_go(*filter.oldest())) last = filter.evict();
-    if (last == 0 || !core.commits.keeps(queue)) return;
+    std::size_t count = 0;
+    for (; count < most && filter.cached() > 0 && must_go(*filter.oldest()); ++count)
+        last = filter.evict();
+    if (count == 0) return;
+    queue.entry.count_ids();
+    if (!core.commits.keeps(queue)) return;
     queue.changes.note_counts(DeduplicationRecord::evict_through(last));
     core.commits.add_dirty(queue, core.now.monotonic + core.options.state_interval);
+    // The record frees the IDs of one commit at once, so slices must not pile up.
+    if (count >= kEvictedAtOnce) core.commits.request();
+}
+
+void evict_from_largest(CoreContext& core) {
+    if (const auto uid = core.ids.largest_led_cache())
+        evict_while(core, *core.topology.find_queue(*uid), 1, [](const FilterId&) { return true; });
+}
+
+/// The queues that this node leads can always have an eighth of the memory for keys, because it
+/// cannot evict the IDs of replicas.
+bool id_fits(const CoreContext& core) {
+    return core.pinned.keys_fit(kIdBytes) ||
+           core.key_bytes - core.ids.replica_bytes() + kIdBytes <= core.pinned.key_bytes_max() / 8;
+}
+
+/// Caches leave a quarter of the memory for keys free, for tables and for the queues of other
+/// leaders, unless they have less than an eighth themselves.
+bool must_trim(const CoreContext& core) {
+    const std::uint64_t most = core.pinned.key_bytes_max();
+    return core.ids.cached_bytes() > most / 8 && !core.pinned.keys_fit(most / 4);
+}
+
+void trim_caches_by(CoreContext& core, std::size_t most) {
+    for (; most > 0 && core.ids.leads_largest_cache() && must_trim(core); --most)
+        evict_from_largest(core);
+}
+
+/// Dead letters of version 0.4.0, and those that clients publish again, have only their header.
+bool is_moved(const Message& message) {
+    return message.provenance() == Provenance::moved || header_table(message).find(kDeaths);
+}
+
+struct IdLookup {
+    /// The queue would remember the message by this key.
+    DeduplicationKey key;
+    std::optional<FilterId> known;
+};
+
+std::optional<IdLookup> look_up_id(
+    const CoreContext& core, const Queue& queue, const Message& message) {
+    if (!core.topology.supports(FeatureLevel::v0_4)) return std::nullopt;
+    const std::optional<DeduplicationKey> key = deduplication_key(queue.entry.settings, message);
+    if (!key) return std::nullopt;
+    IdLookup out{*key, queue.duplicates->find(*key, core.wall_ms())};
+    // A message that a restart loses gets another key, so that it suppresses no persistent one.
+    if (core.commits.keeps(queue) && !message.persistent()) {
+        out.key[1] = ~out.key[1];
+        if (!out.known) out.known = queue.duplicates->find(out.key, core.wall_ms());
+    }
+    return out;
+}
+
+/// Returns true if a nack reaches the message's publisher, and loses nothing.
+bool can_be_nacked(const Message& message) {
+    return message.provenance() == Provenance::published && !is_moved(message);
 }
 
 }  // namespace
 
-void load_filter(CoreContext& core, Queue& queue) {
+bool caches_ids(const QueueSettings& settings) {
+    return cache_size_of(settings) > 0 || settings.cache_ttl_ms.value_or(0) > 0;
+}
+
+std::optional<DeduplicationKey> deduplication_key(
+    const QueueSettings& settings, const Message& message) {
+    if (!settings.deduplicates) return std::nullopt;
+    const ByteView name =
+        settings.deduplication_header ? ByteView(*settings.deduplication_header) : kDefaultIdHeader;
+    const auto id = header_table(message).find(name);
+    return id && id->tag != 'V' ? std::optional(hash_id(*id)) : std::nullopt;
+}
+
+bool old_leader_may_drop(
+    const Topology& topology, const QueueEntry& queue, const Message& message) {
+    const bool must_pass =
+        message.provenance() == Provenance::moved ||
+        (message.provenance() == Provenance::successor && !caches_ids(queue.settings));
+    return must_pass && !queue.here && topology.feature_level() == FeatureLevel::v0_4 &&
+           deduplication_key(queue.settings, message) && !header_table(message).find(kDeaths);
+}
+
+bool old_leader_may_drop(
+    const Topology& topology, std::span<const storage::QueueUid> queues, const Message& message) {
+    return std::ranges::any_of(queues, [&](storage::QueueUid uid) {
+        const QueueEntry* const queue = topology.find_entry(uid);
+        return queue && old_leader_may_drop(topology, *queue, message);
+    });
+}
+
+void trim_caches(CoreContext& core) { trim_caches_by(core, kEvictedAtOnce); }
+
+void load_filter(Queue& queue) {
     const DeduplicationRecord& record = queue.record.deduplication();
-    const bool is_needed = queue.entry.settings.deduplicates || !record.cached_ids().empty();
+    const bool is_needed = queue.entry.settings.deduplicates || record.filter_ids().size() > 0;
     if (queue.duplicates || queue.stream || !is_needed) return;
-    queue.duplicates = std::make_unique<DuplicateFilter>(core.key_bytes, record.last_cached());
-    for (const auto& [number, id] : record.cached_ids()) queue.duplicates->add(id);
-    for (const auto& [seq, id] : record.message_ids())
-        if (!queue.is_settled(seq)) queue.duplicates->add(id);
+    queue.duplicates = std::make_unique<DuplicateFilter>(record);
+    queue.entry.count_ids();
 }
 
 Screening screen(const CoreContext& core, const Queue& queue, const Message& message) {
-    const QueueSettings& settings = queue.entry.settings;
-    if (!settings.deduplicates || !core.topology.supports(FeatureLevel::v0_4)) return {};
-    const amqp::TableView headers = header_table(message);
-    const auto id = headers.find(
-        settings.deduplication_header ? *settings.deduplication_header : kDefaultIdHeader);
-    if (!id || id->tag == 'V') return {};
-    DeduplicationKey key = hash_id(*id);
-    const DuplicateFilter& filter = *queue.duplicates;
-    bool is_known = filter.contains(key, core.wall_ms());
-    // A message that a restart loses gets another key, so that it suppresses no persistent one.
-    if (core.commits.keeps(queue) && !message.persistent()) {
-        key[1] = ~key[1];
-        is_known = is_known || filter.contains(key, core.wall_ms());
+    const std::optional<IdLookup> id = look_up_id(core, queue, message);
+    if (!id) return {};
+    if (id->known) {
+        const bool is_cached = id->known->is_cached();
+        const bool succeeds = message.provenance() == Provenance::successor && !is_cached;
+        if (!succeeds && !is_moved(message)) return {Screening::Verdict::duplicate, {}};
+        // An ID that ends with its message passes to the new one.
+        if (is_cached) return {};
     }
-    const bool fits = (caches_ids(settings) && filter.cached() > 0) ||
-                      core.pinned.keys_fit(DuplicateFilter::kBytesPerId);
-    if (!is_known && fits) return {Screening::Verdict::accept, key};
-    // A dead letter that returns for a retry is the only copy of its message.
-    if (headers.find(kDeaths)) return {};
-    return {is_known ? Screening::Verdict::duplicate : Screening::Verdict::no_memory, {}};
+    if (id_fits(core) || core.ids.largest_led_cache()) return {Screening::Verdict::accept, id->key};
+    return {
+        can_be_nacked(message) ? Screening::Verdict::no_memory : Screening::Verdict::accept, {}};
+}
+
+bool may_lack_memory(const CoreContext& core, const Queue& queue, const Message& message) {
+    const std::optional<IdLookup> id = look_up_id(core, queue, message);
+    // The first attempt of a retry may not have been marked as a successor.
+    return id && !id->known && !is_moved(message);
 }
 
 void remember_id(
     CoreContext& core, Queue& queue, const DeduplicationKey& key, const Message& message) {
     const QueueSettings& settings = queue.entry.settings;
+    const DuplicateFilter& filter = *queue.duplicates;
+    const std::uint64_t size = cache_size_of(settings);
+    evict_while(core, queue, kEvictedAtOnce, [&](const FilterId&) {
+        return size > 0 && filter.cached() >= size;
+    });
+    evict_while(core, queue, kEvictedPerId, [&](const FilterId& oldest) {
+        return oldest.has_expired(core.wall_ms());
+    });
+    trim_caches_by(core, kEvictedPerId);
+    if (!id_fits(core)) evict_from_largest(core);
     if (!caches_ids(settings))
         return add_filter_id(core, queue, {key, queue.order.next_seq() - 1, 0}, message);
-    const DuplicateFilter& filter = *queue.duplicates;
-    std::size_t kept = filter.cached();
-    if (kept > 0 && !core.pinned.keys_fit(DuplicateFilter::kBytesPerId)) --kept;
-    if (const std::uint64_t size = cache_size_of(settings))
-        kept = std::min<std::uint64_t>(kept, size - 1);
-    evict_while(core, queue, [&](const FilterId& oldest) {
-        return filter.cached() > kept || oldest.has_expired(core.wall_ms());
-    });
     const FilterId id{key, filter.next_number(), id_end_ms(core, queue, message)};
     add_filter_id(core, queue, id, message);
     // QueueLimits arms the timer in the queue's next run.
@@ -135,21 +227,25 @@ void move_id(CoreContext& core, Queue& queue, FilterId id, const Message& messag
 
 void expire_ids(CoreContext& core, Queue& queue) {
     const bool is_on = queue.entry.settings.deduplicates;
-    evict_while(core, queue, [&](const FilterId& oldest) {
+    evict_while(core, queue, kEvictedAtOnce, [&](const FilterId& oldest) {
         return !is_on || oldest.has_expired(core.wall_ms());
     });
 }
 
 std::optional<Milliseconds> next_id_expiry(const CoreContext& core, const Queue& queue) {
     const FilterId* const oldest = queue.duplicates->oldest();
-    if (!oldest || oldest->until_ms == FilterId::kForever) return std::nullopt;
-    const std::uint64_t left = oldest->until_ms - std::min(oldest->until_ms, core.wall_ms());
-    return core.now.monotonic + kIdExpirySlack + Milliseconds(std::min(left, kIdWaitMaxMs));
+    if (!oldest) return std::nullopt;
+    const bool is_on = queue.entry.settings.deduplicates;
+    if (is_on && oldest->until_ms == FilterId::kForever) return std::nullopt;
+    const std::uint64_t due_ms = is_on ? oldest->until_ms + kIdExpirySlackMs : 0;
+    // The next slice of overdue IDs is evicted in a later turn.
+    const std::uint64_t left = due_ms > core.wall_ms() ? due_ms - core.wall_ms() : 1;
+    return core.now.monotonic + Milliseconds(std::min(left, kIdWaitMaxMs));
 }
 
 void forget_ids(CoreContext& core, Queue& queue) {
-    evict_while(core, queue, [](const FilterId&) { return true; });
-    queue.duplicates->release({1, queue.order.next_seq()});
+    evict_while(core, queue, queue.duplicates->cached(), [](const FilterId&) { return true; });
+    CommitBuilder::release_ids(queue, {1, queue.order.next_seq()});
 }
 
 }  // namespace lvt::broker

@@ -1,34 +1,56 @@
 // The deduplication of AMQP queues (x-message-deduplication). A queue drops a message whose ID it
 // knows. It knows an ID while the message is in the queue, or else for as long as x-cache-size and
 // x-cache-ttl allow. A stored message and its ID share one commit, as in a FIFO queue of SQS.
+//
+// A drop looks like success to the sender, so it is right only for a publisher. A message whose
+// original is deleted afterwards (Provenance::moved) is never dropped, nor rejected for memory.
 #pragma once
 
 #include "broker/core/context/core_context.h"
+
+#include <span>
 
 namespace lvt::broker {
 
 struct Screening {
     enum class Verdict : std::uint8_t { accept, duplicate, no_memory };
 
-    bool has_unknown_id() const { return key || verdict == Verdict::no_memory; }
-
     Verdict verdict = Verdict::accept;
     /// The queue must remember this key if it enqueues the message.
     std::optional<DeduplicationKey> key;
 };
 
-/// Gives the queue a filter with the IDs of its record, if it needs one and has none.
-void load_filter(CoreContext& core, Queue& queue);
+/// Returns true if the IDs of such a queue outlast their messages.
+bool caches_ids(const QueueSettings& settings);
+/// Returns nothing if the queue does not deduplicate, or if the message has no ID.
+std::optional<DeduplicationKey> deduplication_key(
+    const QueueSettings& settings, const Message& message);
+
+/// Returns true if the message must pass the filter, but the queue's leader may be a node of
+/// version 0.4.0, which ignores the Provenance. The sender must keep its original then.
+bool old_leader_may_drop(const Topology& topology, const QueueEntry& queue, const Message& message);
+bool old_leader_may_drop(
+    const Topology& topology, std::span<const storage::QueueUid> queues, const Message& message);
+
+/// Evicts some IDs from the largest caches, while the memory for keys is scarce and this node leads
+/// them. The IDs of replicas count too, so the leader of the largest cache makes room on all nodes.
+void trim_caches(CoreContext& core);
+
+/// Gives the queue a filter, if it needs one and has none.
+void load_filter(Queue& queue);
 
 // The following functions require that the queue has a filter.
 
 [[nodiscard]] Screening screen(const CoreContext& core, const Queue& queue, const Message& message);
+/// Returns true unless it is certain that the message was not rejected for lack of memory.
+bool may_lack_memory(const CoreContext& core, const Queue& queue, const Message& message);
 /// Requires that the message is the last one that was added to the queue and to the next commit.
 void remember_id(
     CoreContext& core, Queue& queue, const DeduplicationKey& key, const Message& message);
 /// Transfers an ID to the new seq of a message that has moved, with the same requirement.
 void move_id(CoreContext& core, Queue& queue, FilterId id, const Message& message);
-/// Evicts the cached IDs that have expired, or all if the queue has ceased to deduplicate.
+/// Evicts a slice of the cached IDs that have expired. All have if the queue has ceased to
+/// deduplicate.
 void expire_ids(CoreContext& core, Queue& queue);
 /// Returns the monotonic time at which expire_ids() has work.
 std::optional<Milliseconds> next_id_expiry(const CoreContext& core, const Queue& queue);

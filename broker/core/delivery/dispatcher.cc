@@ -2,6 +2,7 @@
 
 #include "broker/core/context/message_counts.h"
 #include "broker/core/delivery/deduplication.h"
+#include "broker/core/delivery/successors.h"
 #include "broker/core/delivery/table_runs.h"
 #include "broker/core/message/delay.h"
 #include "broker/core/message/message_copy.h"
@@ -140,6 +141,8 @@ void Dispatcher::open(Queue& queue) {
         ++entry.delivery_count;
         if (was_delivered) [[unlikely]]
             log_redelivery(queue, entry);
+        if (queue.duplicates) [[unlikely]]
+            hold_id(channel, consumer.slot, consumer.unacked.next_index(), queue.entry, *shown);
         index = consumer.unacked.push(
             {std::move(entry), queue.uid, 0, ordinal, core_.elapsed(), was_delivered});
     }

@@ -72,6 +72,8 @@ void QueueLimits::apply_settings(QueueEntry& entry, const QueueEntry* like) {
         settings.delivery_limit = compatibility.default_delivery_limit;
     settings.default_consumer_timeout_ms =
         static_cast<std::uint64_t>(core_.options.consumer_timeout.count());
+    entry.ids.open(core_.ids, entry.uid);
+    entry.count_ids();
     if (!entry.here) return;
     Queue& queue = *entry.here;
     if (is_table_name(entry.name) && !queue.stream) {
@@ -79,7 +81,7 @@ void QueueLimits::apply_settings(QueueEntry& entry, const QueueEntry* like) {
         queue.refuses_when_full = queue.needs_limit_checks = true;
         return core_.list_to_run(queue);
     }
-    load_filter(core_, queue);
+    load_filter(queue);
     if (queue.duplicates) arm(queue, core_.now.monotonic);
     if (queue.stream) queue.stream->is_in_memory = !core_.commits.enabled();
     if (is_quorum && compatibility.quorum_queues_have_priorities)

@@ -188,6 +188,7 @@ MessageBuilder::MessageBuilder(MessagePool& pool, const MessageParts& parts)
     message->head_size_ = static_cast<std::uint32_t>(head);
     message->priority_ = parts.priority;
     message->persistent_ = parts.persistent;
+    message->provenance_ = parts.provenance;
     if (parts.expiration_ms) message->set_expiration(*parts.expiration_ms);
     char* to = message->data();
     to = put_bytes(to, parts.exchange);

@@ -17,6 +17,15 @@ namespace lvt::broker {
 
 class MessageChunk;
 
+/// Says how a message comes to a queue, which decides whether the queue may drop it as a duplicate
+/// (see delivery/deduplication.h). Consumers never see it. The values are frozen.
+enum class Provenance : std::uint8_t {
+    published,  // A publisher has sent it, and gets the outcome.
+    moved,      // Its original is deleted once it has arrived, so it may be the only copy.
+    delayed,    // A publisher has sent it through a delay queue, and has its confirm already.
+    successor,  // Its publisher has settled a message that may have the same ID.
+};
+
 class Message {
 public:
     ShortView exchange() const { return ShortView::sized(data(), exchange_size_); }
@@ -47,6 +56,9 @@ public:
     bool hides_bcc() const { return hides_bcc_; }
     /// Before it is shared.
     void hide_bcc() { hides_bcc_ = true; }
+    Provenance provenance() const { return provenance_; }
+    /// Requires that the message is not shared yet.
+    void set_provenance(Provenance provenance) { provenance_ = provenance; }
     std::uint8_t priority() const { return priority_; }
     /// The expiration property: so many milliseconds after it was published it may be dropped.
     std::optional<std::uint64_t> expiration_ms() const {
@@ -96,6 +108,7 @@ private:
     std::uint8_t priority_ = 0;
     bool persistent_ : 1 = false;
     bool hides_bcc_ : 1 = false;
+    Provenance provenance_ : 2 = Provenance::published;
 };
 
 /// A counted reference. Any thread may hold, copy and drop one.
@@ -166,6 +179,7 @@ struct MessageParts {
     bool persistent = false;
     /// At most ten years (parse_expiration).
     std::optional<std::uint64_t> expiration_ms = {};
+    Provenance provenance = Provenance::published;
 };
 
 /// Builds one message whose body arrives in pieces. Memory for a large body grows as it arrives, so that a lying

@@ -16,6 +16,8 @@ namespace {
 constexpr std::uint8_t kFormatVersion = 1;
 constexpr std::uint8_t kPersistentFlag = 1;
 constexpr std::uint8_t kHidesBccFlag = 2;
+constexpr unsigned kProvenanceShift = 2;
+constexpr unsigned kProvenanceMask = 3;
 
 /// A stored message, split as its prefix says. The properties are not validated.
 struct StoredHead {
@@ -43,6 +45,8 @@ struct StoredHead {
     head.parts.routing_key = in.short_view(routing_key_size);
     head.parts.properties = in.view(properties_size);
     head.parts.persistent = head.flags & kPersistentFlag;
+    head.parts.provenance =
+        static_cast<Provenance>(unsigned{head.flags} >> kProvenanceShift & kProvenanceMask);
     return head;
 }
 
@@ -73,7 +77,8 @@ void encode_message_prefix(const Message& message, char* to) {
     to[1] = static_cast<char>(message.exchange().size_byte());
     to[2] = static_cast<char>(message.routing_key().size_byte());
     to[3] = static_cast<char>(
-        (message.persistent() ? kPersistentFlag : 0) | (message.hides_bcc() ? kHidesBccFlag : 0));
+        (message.persistent() ? kPersistentFlag : 0) | (message.hides_bcc() ? kHidesBccFlag : 0) |
+        static_cast<unsigned>(message.provenance()) << kProvenanceShift);
     to[4] = static_cast<char>(message.priority());
     store_big_endian(to + 5, static_cast<std::uint32_t>(message.properties().size()));
 }

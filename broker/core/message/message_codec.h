@@ -2,6 +2,8 @@
 //
 //   format version u8 (1) | exchange size u8 | routing key size u8 | flags u8 (bit 0 persistent, bit 1 hides BCC) | priority u8 |
 //   properties size u32                                                      9 octets, big-endian, frozen on disk
+//
+// Bits 2 and 3 of the flags are the Provenance. Versions up to 0.4.0 write 0, and ignore them.
 #pragma once
 
 #include "broker/core/message/message.h"

@@ -23,7 +23,8 @@ MessageParts parts_of(const Message& message) {
         message.body().size(),
         message.priority(),
         message.persistent(),
-        message.expiration_ms()};
+        message.expiration_ms(),
+        message.provenance()};
 }
 
 MessagePtr with_properties(MessagePool& pool, const Message& message, ByteView properties) {

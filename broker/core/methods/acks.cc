@@ -2,6 +2,7 @@
 
 #include "broker/core/context/sessions.h"
 #include "broker/core/delivery/settlement.h"
+#include "broker/core/delivery/successors.h"
 #include "broker/core/remote/remote_queues.h"
 #include "broker/core/stream/streams.h"
 
@@ -35,6 +36,8 @@ void Acks::perform(ChannelState& channel, Settle& command) {
 }
 
 void Acks::settle(ChannelState& channel, const Settle& command) {
+    if (channel.held_ids) [[unlikely]]
+        forget_settled_ids(channel, command);
     if (channel.remote && remote_.settle(channel, command)) return;
     Consumer* const consumer = channel.consumer(command.slot);
     if (consumer && consumer->cursor) return streams_.settle(*consumer, command);

@@ -14,6 +14,7 @@
 #include "broker/core/delivery/paging.h"
 #include "broker/core/delivery/queue_limits.h"
 #include "broker/core/delivery/requeue.h"
+#include "broker/core/delivery/successors.h"
 #include "broker/core/delivery/table_runs.h"
 #include "broker/core/message/message_copy.h"
 #include "broker/core/message/reply_to.h"
@@ -132,6 +133,7 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicQos& method) {
 
 void BasicMethods::perform(ChannelState& channel, Consume& command) {
     if (channel.remote) channel.remote->pending_acks.forget_slot(command.slot);
+    forget_ids_of_slot(channel, command.slot);
     Done done = charge_consumer(core_.pinned, sessions_, channel, command);
     if (done.has_value()) done = consume(channel, command);
     if (done.has_error()) sessions_.fail(channel, caused_by<amqp::BasicConsume>(done.error()));
@@ -345,6 +347,7 @@ void BasicMethods::perform(ChannelState& channel, Recover& command) {
         if (sessions_.yield(channel, command)) return;
     }
     if (channel.remote) remote_.recover(channel, command);
+    forget_recovered_ids(channel, command);
     if (!command.no_wait) sessions_.reply(channel, amqp::BasicRecoverOk{});
 }
 
@@ -454,6 +457,7 @@ void BasicMethods::deliver_to_get(ChannelState& channel, Queue& queue, bool no_a
         const bool was_delivered = std::exchange(entry.delivered, true);
         ++entry.delivery_count;
         if (was_delivered) dispatcher_.log_redelivery(queue, entry);
+        hold_id(channel, 0, channel.gets.next_index(), queue.entry, *entry.message);
         got.index = channel.gets.push(
             {std::move(entry), queue.uid, 0, ordinal, core_.elapsed(), was_delivered});
     }

@@ -52,8 +52,10 @@ void Publishing::publish(ChannelState& channel, Publish& command) {
         return flow_control_.hold_back(channel, command);
     if (is_table_write) [[unlikely]]
         return write_table(channel, command);
-    if (channel.session->moves_in()) [[unlikely]]
-        return import_message(channel, command);
+    if (channel.session->is_mover) [[unlikely]] {
+        command.message.mutable_get()->set_provenance(Provenance::moved);
+        if (channel.session->moves_in()) return import_message(channel, command);
+    }
     if (const CoreRules& rules = core_.options.rules; rules.stamps.any()) [[unlikely]]
         command.message = with_stamps(core_.pool, *command.message, rules, core_.now.wall.count());
     const Properties properties(command.message->properties());

@@ -20,6 +20,22 @@ namespace lvt::broker {
 using amqp::AmqpError;
 using amqp::ReplyCode;
 
+namespace {
+
+/// A shovel at another broker is known by the name of its connection, which RabbitMQ and all
+/// versions of this broker choose alike. Federation publishes only to its own broker.
+bool is_link(const SessionState& session) {
+    const auto property = [&](ByteView name) {
+        const auto value = session.client_properties.find(name);
+        return value ? value->string().value_or("") : ByteView();
+    };
+    return session.mechanism == kDirectMechanism ||
+           (property("connection_name").starts_with("Shovel ") &&
+            (property("product") == "leveret" || property("platform") == "Erlang"));
+}
+
+}  // namespace
+
 void SessionMethods::perform(LaneIndex lane, OpenVhost& command) {
     VhostRequest& request = *command.request;
     SessionState* const session = sessions_.find(lane, command.session);
@@ -63,6 +79,7 @@ void SessionMethods::perform(LaneIndex lane, OpenVhost& command) {
     core_.pinned.charge_client(session->memory, size);
     sessions_.join(*session, *vhost);
     session->client_properties = std::move(request.client_properties);
+    session->is_mover = session->moves_in() || is_link(*session);
     session->tls = std::move(request.tls);
     session->channel_max = request.channel_max;
     session->frame_max = request.frame_max;

@@ -2,6 +2,7 @@
 
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
+#include "broker/core/delivery/successors.h"
 #include "broker/core/methods/acks.h"
 #include "broker/core/remote/ack_barriers.h"
 #include "broker/core/remote/leader_wait.h"
@@ -36,6 +37,7 @@ void Transactions::commit(ChannelState& channel) {
         transaction.answers = std::make_shared<RemoteWait>();
     const bool in_turns =
         !sessions_.is_draining() && transaction.publishes.size() > kPublishedAtOnce;
+    if (!transaction.under_way) prepare_successors(channel, in_turns);
     if ((in_turns && !begin_turns(channel)) || !publish(channel, in_turns))
         return sessions_.park(channel, perform_again(channel, amqp::TxCommit{}), ParkReason::turn);
     const Transaction done = finish(channel);
@@ -56,6 +58,16 @@ void Transactions::commit(ChannelState& channel) {
     if (core_.commits.durable(channel.last_ticket))
         return sessions_.reply(channel, amqp::TxCommitOk{});
     sessions_.reply_when_durable(channel, amqp::TxCommitOk{});
+}
+
+void Transactions::prepare_successors(ChannelState& channel, bool in_turns) {
+    std::set<HeldId> ending = ids_ending_with_commit(channel);
+    if (ending.empty()) return;
+    if (in_turns || core_.topology.supports(FeatureLevel::v0_5))
+        return channel.transaction.ending_ids.merge(ending);
+    // A leader of version 0.4.0 accepts a successor only after the ack, which shares its batch.
+    for (const Settle& command : std::exchange(channel.transaction.settles, {}))
+        acks_.settle(channel, command);
 }
 
 bool Transactions::begin_turns(ChannelState& channel) {
@@ -103,6 +115,8 @@ bool Transactions::publish(ChannelState& channel, bool in_turns) {
             RemoteNode* const peer = in_turns ? peers_.reachable_home(*queue) : nullptr;
             if (peer) peer->out_has_transaction = true;
         }
+        if (!transaction.ending_ids.empty())
+            mark_successor(transaction.ending_ids, route, transacted.publish.message);
         transaction.refused |= !publishing_.publish_to(
             route,
             channel,

@@ -38,6 +38,8 @@ public:
     void on_commit_built() { unwritten_ = false; }
 
 private:
+    /// Lets the publishes take over the deduplication IDs that end with the acks.
+    void prepare_successors(ChannelState& channel, bool in_turns);
     /// Returns false if another large transaction comes first.
     bool begin_turns(ChannelState& channel);
     /// Returns false if publishes remain for the next turn.

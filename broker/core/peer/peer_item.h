@@ -51,6 +51,8 @@ struct ShardPublish {
     bool awaited = false;
     /// A PeerImport applies to the publish, so it is never retried. This field is not encoded.
     bool is_checked_import = false;
+    /// A retry may overtake an ack that has freed the message's ID. This field is not encoded.
+    bool may_be_successor = false;
 };
 
 /// All publishes up to this number have what they were promised.

@@ -1,60 +1,60 @@
-// DuplicateFilter: the IDs by which a queue with x-message-deduplication recognises duplicates. It
-// indexes the IDs of the queue's record, and has those that are not committed or never will be.
+// DuplicateFilter: the IDs by which a queue with x-message-deduplication recognises duplicates.
+// It reads the queue's record, which every replica indexes as it writes, and holds only the changes
+// that the record lacks. So a new leader builds nothing, however many IDs there are.
 #pragma once
 
-#include "broker/core/message/deduplication_id.h"
-#include "broker/core/queue/memory_share.h"
-#include "storage/types.h"
+#include "broker/core/record/queue_record.h"
 
-#include <map>
 #include <optional>
-#include <unordered_map>
+#include <set>
 
 namespace lvt::broker {
 
 class DuplicateFilter {
 public:
-    using Key = DeduplicationKey;
+    /// `record` must outlive the filter, and on_recorded() must follow each of its changes.
+    explicit DuplicateFilter(const DeduplicationRecord& record)
+        : recorded_(record.filter_ids()),
+          last_number_(record.last_cached()),
+          cached_in_record_(recorded_.cached().size()) {}
 
-    /// One ID takes this much memory here, in the queue's record and in a snapshot of that.
-    static constexpr std::uint64_t kBytesPerId = 256;
-
-    /// `gauge` counts the memory of the IDs, and must outlive the filter. Cached IDs are numbered
-    /// above `last_number`.
-    DuplicateFilter(std::uint64_t& gauge, std::uint64_t last_number)
-        : gauge_(gauge), last_number_(last_number) {}
-
-    bool contains(const Key& key, std::uint64_t now_ms) const;
-    /// Replaces an earlier ID with the same key.
+    /// Returns nothing if the ID is unknown or has expired.
+    std::optional<FilterId> find(const DeduplicationKey& key, std::uint64_t now_ms) const;
     void add(const FilterId& id);
+    /// Drops the changes that the record has now.
+    void on_recorded(const QueueLogEntry& entry);
 
     /// Returns the ID of the message, if it has one that lasts while it is in the queue.
     std::optional<FilterId> id_of(storage::Seq seq) const;
     /// Forgets the IDs of messages that have left the queue.
     void release(storage::SeqRun run);
 
+    std::size_t size() const {
+        return unrecorded_.size() + recorded_.size() - evicted_in_record_ - released_.size();
+    }
+    std::size_t cached() const {
+        return unrecorded_.cached().size() + recorded_.cached().size() - evicted_in_record_;
+    }
     std::uint64_t next_number() const { return last_number_ + 1; }
-    std::size_t cached() const { return cached_.size(); }
     /// Returns null if no ID is cached.
-    const FilterId* oldest() const { return cached_.empty() ? nullptr : &cached_.begin()->second; }
+    const FilterId* oldest() const;
     /// Forgets the oldest cached ID, and returns its number. Requires that there is one.
     std::uint64_t evict();
 
 private:
-    using Ids = std::map<std::uint64_t, FilterId>;
-    struct Hash {
-        std::size_t operator()(const Key& key) const noexcept { return key[1]; }
-    };
+    void on_recorded(const storage::CountsEntry& entry);
 
-    Ids::iterator erase(Ids& ids, Ids::iterator at);
-
-    std::uint64_t& gauge_;
-    MemoryShare memory_;
+    const FilterIds& recorded_;
+    /// These IDs are not committed yet, or never will be.
+    FilterIds unrecorded_;
+    /// The record still has the IDs of these messages, which have left the queue.
+    std::set<storage::Seq> released_;
     std::uint64_t last_number_;
-    /// Both are ordered by FilterId::number. A replaced ID stays until its turn comes.
-    Ids of_messages_;
-    Ids cached_;
-    std::unordered_map<Key, const FilterId*, Hash> index_;
+    /// The cached IDs up to this number are forgotten.
+    std::uint64_t evicted_ = 0;
+    /// The record has this many cached IDs, and that many of them are forgotten.
+    std::size_t cached_in_record_;
+    std::size_t evicted_in_record_ = 0;
 };
 
 }  // namespace lvt::broker

@@ -27,7 +27,8 @@ struct PagedHead {
     std::uint8_t priority = 0;
     bool delivered = false;
     bool persistent = false;
-    bool hides_bcc = false;
+    bool hides_bcc : 1 = false;
+    Provenance provenance : 2 = Provenance::published;
 };
 static_assert(std::is_trivially_copyable_v<PagedHead>);
 
@@ -51,7 +52,8 @@ void append_entry(Bytes& page, const QueuedMessage& entry, std::uint64_t publish
         .priority = message.priority(),
         .delivered = entry.delivered,
         .persistent = message.persistent(),
-        .hides_bcc = message.hides_bcc()};
+        .hides_bcc = message.hides_bcc(),
+        .provenance = message.provenance()};
     page.append(reinterpret_cast<const char*>(&head), sizeof head);
     page.append(message.head_and_body());
 }
@@ -66,6 +68,7 @@ QueuedMessage read_entry(MessagePool& pool, ByteReader& in) {
     parts.body_size = head.body_bytes;
     parts.priority = head.priority;
     parts.persistent = head.persistent;
+    parts.provenance = head.provenance;
     if (head.expiration_ms != 0) parts.expiration_ms = head.expiration_ms - 1;
     const ByteView body = in.view(head.body_bytes);
     ASSERT(in.ok());

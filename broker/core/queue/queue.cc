@@ -24,6 +24,15 @@ const QueueRecord* QueueEntry::record() const {
     return here->persistent ? &here->record : nullptr;
 }
 
+void QueueEntry::count_ids() {
+    if (here && here->duplicates)
+        return ids.set({here->duplicates->size(), here->duplicates->cached(), true});
+    const QueueRecord* const kept = record();
+    if (!kept) return ids.set({});
+    const FilterIds& recorded = kept->deduplication().filter_ids();
+    ids.set({recorded.size(), recorded.cached().size(), false});
+}
+
 std::optional<Seq> QueueEntry::take_reclaimable() {
     const QueueRecord* const kept = unreclaimed || is_stream ? record() : nullptr;
     if (!kept) return std::nullopt;
@@ -86,6 +95,7 @@ Queue::~Queue() = default;
 
 void Queue::apply(Lsn lsn, const QueueLogEntry& committed) {
     record.apply(lsn, committed);
+    if (duplicates) duplicates->on_recorded(committed);
     if (const auto* const messages = std::get_if<MessagesEntry>(&committed))
         stored.on_committed(lsn, messages->run.end());
     else if (const auto* const settled = std::get_if<storage::SettledEntry>(&committed)) {

@@ -4,6 +4,7 @@
 
 #include "broker/core/api/queue_settings.h"
 #include "broker/core/api/shard_place.h"
+#include "broker/core/queue/id_accounts.h"
 #include "broker/core/queue/memory_share.h"
 #include "cluster/raft/types.h"
 #include "protocol/amqp/table.h"
@@ -72,6 +73,8 @@ struct QueueEntry {
     std::unique_ptr<Queue> here;
     /// On a follower, this describes what the local disk has of the queue. It may be null.
     std::unique_ptr<QueueRecord> replica;
+    /// This counts the memory of the queue's deduplication IDs on this node.
+    IdAccount ids;
     /// The store may have retired messages of the queue since it last reclaimed their space.
     bool unreclaimed = false;
     /// For a stream, this was StreamRecord::dropped_bytes() at its last reclaim in this process.
@@ -82,6 +85,8 @@ struct QueueEntry {
     cluster::NodeId destination() const { return server.value() ? server : home; }
     /// Returns what this node's disk has of the queue, or null if it stores none of it.
     const QueueRecord* record() const;
+    /// Updates `ids`. It must be called after the queue's filter or record has changed.
+    void count_ids();
     /// Returns the seq below which the store should now reclaim space, if any. That is due when an
     /// `unreclaimed` queue is empty, when it is first seen with a backlog, and whenever a backlog
     /// or a stream has lost an eighth of its size.

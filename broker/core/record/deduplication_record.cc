@@ -39,6 +39,12 @@ DeduplicationRecord::Counts DeduplicationRecord::evict_through(std::uint64_t num
     return id_part(kTag, IdPart::forget, 1, number);
 }
 
+std::optional<FilterId> DeduplicationRecord::filter_id_of(const Counts& part) {
+    const std::uint64_t until_ms = part.seq & DeduplicationId::kFirstWordMask;
+    if (part.seq != id_part(kTag, IdPart::filter, until_ms, 0).seq) return std::nullopt;
+    return FilterId{{}, std::uint64_t{part.delivery_count} << 32 | part.return_count, until_ms};
+}
+
 std::optional<storage::Seq> DeduplicationRecord::message_of(const Counts& part) {
     if (part.seq != id_part(kTag, IdPart::filter, 0, 0).seq) return std::nullopt;
     return std::uint64_t{part.delivery_count} << 32 | part.return_count;
@@ -54,15 +60,12 @@ void DeduplicationRecord::apply(const Counts& part) {
         add({key_, value, low_bits});
     } else if (kind == IdPart::filter) {
         const FilterId id{key_, value, low_bits};
-        if (!id.is_cached())
-            message_ids_[value] = id;
-        else if (value > evicted_)
-            cached_ids_[value] = id;
+        if (!id.is_cached() || value > evicted_) filter_ids_.add(id);
     } else if (low_bits == 0) {
         forget(value);
     } else {
         evicted_ = std::max(evicted_, value);
-        cached_ids_.erase(cached_ids_.begin(), cached_ids_.upper_bound(value));
+        filter_ids_.evict_through(value);
     }
 }
 
@@ -87,7 +90,7 @@ void DeduplicationRecord::append_to(std::vector<Counts>& out) const {
     for (const DeduplicationId& id : ids())
         for (const Counts& part : parts_of(id)) out.push_back(part);
     if (evicted_ > 0) out.push_back(evict_through(evicted_));
-    for (const FilterIds* const ids : {&message_ids_, &cached_ids_})
+    for (const auto* const ids : {&filter_ids_.of_messages(), &filter_ids_.cached()})
         for (const auto& [number, id] : *ids)
             for (const Counts& part : parts_of(id)) out.push_back(part);
 }

@@ -12,10 +12,10 @@
 #pragma once
 
 #include "broker/core/message/deduplication_id.h"
+#include "broker/core/record/filter_ids.h"
 #include "storage/durable_store.h"
 
 #include <array>
-#include <map>
 #include <optional>
 #include <span>
 #include <vector>
@@ -25,24 +25,21 @@ namespace lvt::broker {
 class DeduplicationRecord {
 public:
     using Counts = storage::QueueState::Counts;
-    /// The key is FilterId::number.
-    using FilterIds = std::map<std::uint64_t, FilterId>;
 
     static bool is_part(storage::Seq seq) { return seq >= kTag; }
     static std::array<Counts, 2> parts_of(const DeduplicationId& id);
     static Counts forget_through(std::uint64_t sequence_number);
     static std::array<Counts, 2> parts_of(const FilterId& id);
     static Counts evict_through(std::uint64_t number);
+    /// Returns the FilterId that the part completes, without its key.
+    static std::optional<FilterId> filter_id_of(const Counts& part);
     /// Returns the seq of the message with which the part's ID ends, if it has such an ID.
     static std::optional<storage::Seq> message_of(const Counts& part);
 
     /// Requires is_part(). Applying earlier parts again changes nothing.
     void apply(const Counts& part);
     /// Removes the IDs that end with these messages.
-    void release(storage::SeqRun run) {
-        message_ids_.erase(
-            message_ids_.lower_bound(run.first), message_ids_.lower_bound(run.end()));
-    }
+    void release(storage::SeqRun run) { filter_ids_.release(run); }
     /// Appends the parts from which apply() rebuilds this record.
     void append_to(std::vector<Counts>& out) const;
 
@@ -51,10 +48,9 @@ public:
     std::uint64_t last_sequence_number() const {
         return ids().empty() ? forgotten_ : ids_.back().sequence_number;
     }
-    const FilterIds& message_ids() const { return message_ids_; }
-    const FilterIds& cached_ids() const { return cached_ids_; }
+    const FilterIds& filter_ids() const { return filter_ids_; }
     std::uint64_t last_cached() const {
-        return cached_ids_.empty() ? evicted_ : cached_ids_.rbegin()->first;
+        return filter_ids_.cached().empty() ? evicted_ : filter_ids_.cached().rbegin()->first;
     }
 
 private:
@@ -67,8 +63,7 @@ private:
     std::vector<DeduplicationId> ids_;
     std::size_t first_ = 0;
     std::uint64_t forgotten_ = 0;
-    FilterIds message_ids_;
-    FilterIds cached_ids_;
+    FilterIds filter_ids_;
     std::uint64_t evicted_ = 0;
     /// This key waits for the second part of its ID.
     DeduplicationKey key_{};

@@ -54,7 +54,7 @@ ForwardedPublishes::Published ForwardedPublishes::publish(
             const Queue* const queue = core_.topology.find_queue(uid);
             if (!queue || queue->refuses_when_full) return queue != nullptr;
             // An ID that the queue does not know may have found no memory.
-            return queue->duplicates && screen(core_, *queue, *item.message).has_unknown_id();
+            return queue->duplicates && may_lack_memory(core_, *queue, *item.message);
         };
         return {std::ranges::any_of(item.queues, may_have_refused), true};
     }

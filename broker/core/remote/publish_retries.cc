@@ -2,6 +2,8 @@
 
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
+#include "broker/core/delivery/deduplication.h"
+#include "broker/core/message/message_copy.h"
 #include "broker/core/remote/forwarded_publishes.h"
 #include "broker/core/remote/outbox.h"
 #include "broker/core/remote/publish_confirms.h"
@@ -56,6 +58,12 @@ void PublishRetries::count_unconfirmed(
 }
 
 void PublishRetries::await_leader(Item item) {
+    // The next leader gets all retries before the acks that the previous one has not committed.
+    MessagePtr& message = item.publish.message;
+    if (item.publish.may_be_successor && message->provenance() == Provenance::published) {
+        message = copy_of(core_.pool, *message);
+        message.mutable_get()->set_provenance(Provenance::successor);
+    }
     std::deque<Waiting>& items = items_[item.publish.shard];
     items.push_back({std::move(item), core_.now.monotonic + kLeaderTimeout});
 }
@@ -110,6 +118,9 @@ void PublishRetries::check_invariants() const {
 }
 
 void PublishRetries::retry(RemoteNode& peer, Item& item) {
+    const ShardPublish& publish = item.publish;
+    if (item.awaited && old_leader_may_drop(core_.topology, publish.queues, *publish.message))
+        return abandon(item);
     send_to_shard(peer, std::move(item.publish), item.unconfirmed);
     if (item.awaited) peer.awaited.push_back({peer.published, std::move(item.awaited->what)});
 }

@@ -2,6 +2,7 @@
 
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
+#include "broker/core/delivery/successors.h"
 #include "broker/core/message/stream_offset.h"
 #include "broker/core/remote/ack_barriers.h"
 #include "broker/core/remote/consumer_failover.h"
@@ -66,6 +67,8 @@ Result<void> RemoteAnswers::handle(RemoteNode& peer, Deliver& item) {
         item.index += consumer->first;
         consumer->next = item.index + 1;
         if (consumer->stream) note_stream_delivery(*consumer, item);
+        if (const QueueEntry* const queue = core_.topology.find_entry(consumer->source))
+            hold_id(*channel, item.slot, item.index, *queue, *item.message);
     }
     stub->outstanding += bytes;
     session.delivery_credit.take(bytes);
@@ -109,6 +112,8 @@ Result<void> RemoteAnswers::handle(RemoteNode& peer, GotMessage& item) {
         const DeliveryIndex index = channel->gets.skip();
         channel->remote->gets[index] = {&peer, item.index, channel->remote->asked_queue};
         item.index = index;
+        if (const QueueEntry* const queue = core_.topology.find_entry(channel->remote->asked_queue))
+            hold_id(*channel, 0, index, *queue, *item.message);
     }
     channel->remote->asked = nullptr;
     item.session = channel->session->id;

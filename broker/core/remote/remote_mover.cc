@@ -2,6 +2,7 @@
 
 #include "broker/core/context/peers.h"
 #include "broker/core/delivery/dead_letters.h"
+#include "broker/core/delivery/deduplication.h"
 #include "broker/core/remote/forwarded_publishes.h"
 #include "broker/core/remote/outbox.h"
 #include "protocol/base/assert.h"
@@ -60,6 +61,11 @@ std::map<storage::QueueUid, SeqSet> RemoteMover::unsettled_originals() const {
 }
 
 void RemoteMover::send_move(RemoteNode& peer, RemoteMove move) {
+    const bool can_return = move.original && move.original->sent;
+    if (can_return && old_leader_may_drop(core_.topology, move.queues, *move.copy)) {
+        move.refused = true;
+        return settle_move(move);
+    }
     peer.outgoing.queues = move.queues;
     send_publish(peer, move.copy, true);
     peer.awaited.push_back({peer.published, std::move(move)});

@@ -7,6 +7,7 @@
 #include "broker/core/context/sessions.h"
 #include "broker/core/delivery/confirms.h"
 #include "broker/core/delivery/dead_letters.h"
+#include "broker/core/delivery/deduplication.h"
 #include "broker/core/delivery/enqueuer.h"
 #include "broker/core/message/message_copy.h"
 #include "broker/core/remote/outbox.h"
@@ -31,7 +32,9 @@ struct RemotePublishes::Parts {
         auto shard = std::ranges::find(shards, queue.home, &ShardPublish::shard);
         if (shard == shards.end())
             shard = shards.insert(
-                shard, ShardPublish{queue.home, 0, {}, message, is_awaited, is_checked(queue)});
+                shard,
+                ShardPublish{
+                    queue.home, 0, {}, message, is_awaited, is_checked(queue), may_be_successor});
         shard->queues.push_back(queue.uid);
     }
     bool is_checked(const QueueEntry& queue) const {
@@ -52,6 +55,8 @@ struct RemotePublishes::Parts {
     bool is_awaited = false;
     /// See Publishing::import_message.
     bool is_import = false;
+    /// See ShardPublish.
+    bool may_be_successor = false;
     ToShards led_here;
     ToShards led_elsewhere;
     Nodes peers;
@@ -74,6 +79,7 @@ bool RemotePublishes::publish(
     parts.message = std::move(command.message);
     parts.is_awaited = command.publish_seqno || transaction;
     parts.is_import = channel.session->moves_in();
+    parts.may_be_successor = channel.held_ids && !transaction;
     const MessagePtr& message = parts.message;
     const Enqueued enqueued =
         enqueuer_.enqueue(route.queues, MessagePtr(message), Origin::publisher);
@@ -134,6 +140,11 @@ void RemotePublishes::add_elsewhere(
         if (!queue.persistent) parts.missed_node = queue.home;
         (queue.replicated ? parts.misses_leader : parts.misses_owner) |= stores;
         if (core_.observer) core_.observer->on_refused(queue, *parts.message, "unavailable");
+        return;
+    }
+    // The nack makes the mover keep its original.
+    if (parts.is_awaited && old_leader_may_drop(core_.topology, queue, *parts.message)) {
+        parts.refused = true;
         return;
     }
     const auto add_once = [peer](Parts::Nodes& nodes) {

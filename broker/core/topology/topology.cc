@@ -185,6 +185,7 @@ void Topology::set_server(cluster::NodeId shard, cluster::NodeId node) {
         if (entry.here) {
             entry.replica = std::make_unique<QueueRecord>(std::move(entry.here->record));
             entry.here.reset();
+            entry.count_ids();
         } else if (Queue* const here = make_here(entry)) {
             if (entry.replica) here->record = std::move(*entry.replica);
             entry.replica.reset();

@@ -295,7 +295,8 @@ broker::MessagePtr copy_for(
          message.body().size(),
          message.priority(),
          true,
-         expiration},
+         expiration,
+         broker::Provenance::moved},
         message.body());
 }
 

@@ -44,6 +44,8 @@ leveret_test(core_memory_test
 leveret_test(core_cluster_test
     SOURCES
         definitions/cluster_changes_test.cc
+        delivery/deduplication_memory_test.cc
+        delivery/deduplication_moves_test.cc
         delivery/deduplication_test.cc
         delivery/table_test.cc
         remote/cluster_limits_test.cc
@@ -98,6 +100,7 @@ leveret_test(core_unit_test
         delivery/queue_components_test.cc
         peer/peer_item_test.cc
         queue/delayed_messages_test.cc
+        queue/duplicate_filter_test.cc
         queue/queue_order_test.cc
         queue/queue_record_test.cc
         queue/seq_set_test.cc

@@ -1,56 +1,9 @@
 // Queues with x-message-deduplication, on one node and through failovers.
 #include "broker/core/topology/topology.h"
-#include "protocol/amqp/properties.h"
-#include "tests/broker/core/support/remote_queue_fixture.h"
+#include "tests/broker/core/support/deduplication_fixture.h"
 
 namespace lvt::broker {
 namespace {
-
-using IdList = std::vector<Bytes>;
-
-amqp::Table deduplicating() { return amqp::Table().add_bool("x-message-deduplication", true); }
-
-void declare_q(SimClient& client, const amqp::Table& arguments, bool durable = true) {
-    amqp::QueueDeclare method;
-    method.queue = "q";
-    method.durable = durable;
-    method.arguments = arguments;
-    client.call<amqp::QueueDeclareOk>(1, method);
-}
-
-SimClient& confirming_client(SimBroker& broker) {
-    SimClient& client = broker.connect();
-    client.open_channel(1);
-    client.call<amqp::ConfirmSelectOk>(1, amqp::ConfirmSelect{});
-    return client;
-}
-
-void send_with_headers(
-    SimClient& client, const amqp::Table& headers, ByteView body, bool persistent = true) {
-    amqp::PropertiesBuilder properties;
-    properties.set_headers(headers);
-    properties.set_delivery_mode(persistent ? 2 : 1);
-    client.publish_with(1, "", "q", properties.build(), body);
-}
-
-void send_id(SimClient& client, ByteView id, bool persistent = true) {
-    send_with_headers(
-        client, amqp::Table().add_string("x-deduplication-header", id), id, persistent);
-}
-
-/// Publishes one message for each ID, with the ID as its body, and expects the confirms.
-void publish_ids(SimClient& client, const IdList& ids, bool persistent = true) {
-    for (const Bytes& id : ids) {
-        send_id(client, id, persistent);
-        client.expect<amqp::BasicAck>();
-    }
-}
-
-IdList take_q(SimClient& client) {
-    IdList out;
-    while (const auto got = client.get(1, "q")) out.push_back(got->body);
-    return out;
-}
 
 TEST(Deduplication, AnIdLastsWhileItsMessageIsReadyOrUnacknowledged) {
     for (const bool durable : {true, false}) {
@@ -142,7 +95,7 @@ TEST(Deduplication, ACachedIdExpiresByTheQueuesOrTheMessagesTtl) {
     EXPECT_EQ(take_q(client), IdList{"a"});
     broker.advance(Milliseconds(4000));
     const Queue& queue = *broker.core().topology().find_vhost("/")->find_queue("q")->here;
-    EXPECT_TRUE(queue.record.deduplication().cached_ids().empty());
+    EXPECT_TRUE(queue.record.deduplication().filter_ids().cached().empty());
 }
 
 TEST(Deduplication, TheIdIsTheValueOfTheNamedHeaderWhateverItsWidth) {
@@ -270,50 +223,7 @@ TEST(Deduplication, AQueueWithArgumentsThatAnEarlierVersionIgnoredOpens) {
     EXPECT_EQ(take_q(client), IdList{"a"});
 }
 
-SimOptions with_little_memory_for_ids() {
-    SimOptions options;
-    options.core.pinned_bytes_max = 256 * 1024;
-    return options;
-}
-
-TEST(Deduplication, ANewIdIsNackedWhileTheIdsOfQueuedMessagesFillTheBudget) {
-    SimBroker broker(with_little_memory_for_ids());
-    SimClient& client = confirming_client(broker);
-    declare_q(client, deduplicating());
-    publish_ids(client, numbers(0, 512));
-    send_id(client, "new");
-    client.expect<amqp::BasicNack>();
-    publish_ids(client, {"0"});
-    ASSERT_TRUE(client.get(1, "q"));
-    publish_ids(client, {"new"});
-    EXPECT_EQ(broker.queue("q").messages_ready, 512u);
-}
-
-TEST(Deduplication, ACacheEvictsEarlyWhenTheBudgetIsFull) {
-    SimBroker broker(with_little_memory_for_ids());
-    SimClient& client = confirming_client(broker);
-    declare_q(client, deduplicating().add_int("x-cache-size", 1'000'000));
-    publish_ids(client, numbers(0, 600));
-    EXPECT_EQ(take_q(client).size(), 600u);
-    publish_ids(client, {"599", "100", "0"});
-    EXPECT_EQ(take_q(client), IdList{"0"});
-}
-
-class ReplicatedDeduplicationTest : public RemoteQueueTest {
-protected:
-    void upgrade() {
-        nodes.node(0).begin(ChangeDefinitions{{RaiseFeatureLevel{kFeatureLevel}}, {}});
-        nodes.run();
-    }
-    void publish_at(std::size_t node, const IdList& ids) {
-        SimClient& client = confirming_client(nodes.node(node));
-        for (const Bytes& id : ids) send_id(client, id);
-        nodes.advance(Milliseconds{100});
-        EXPECT_EQ(confirms(client).first, ids.size());
-    }
-
-    SimCluster nodes{replicating_options()};
-};
+class ReplicatedDeduplicationTest : public DeduplicatingClusterTest {};
 
 INSTANTIATE_TEST_SUITE_P(
     Modes, ReplicatedDeduplicationTest, testing::Values(RemoteMode{0, 1}, RemoteMode{3, 5, 20}),
@@ -340,6 +250,30 @@ TEST_P(ReplicatedDeduplicationTest, TheNextLeaderKnowsTheCacheRightAfterAConfirm
     EXPECT_EQ(take_q(nodes.client(1)), (IdList{"a", "b", "c"}));
     publish_at(2, {"b", "c", "d"});
     EXPECT_EQ(take_q(nodes.client(1)), IdList{"d"});
+}
+
+TEST_P(ReplicatedDeduplicationTest, EachShardOfOneLeaderGetsTheIdsOfItsOwnQueues) {
+    upgrade();
+    const IdList queues{"q0", "q1", "q2"};
+    for (std::size_t node = 0; node < 3; ++node) {
+        SimClient& client = nodes.client(node);
+        declare(client, queues[node], caching());
+        bind(client, queues[node], "amq.fanout");
+    }
+    const auto publish_to_all = [&](std::size_t node, const IdList& ids) {
+        SimClient& client = confirming_client(nodes.node(node));
+        for (const Bytes& id : ids) client.publish_with(1, "amq.fanout", "", with_id(id), id);
+        nodes.advance(Milliseconds{100});
+        EXPECT_EQ(confirms(client).first, ids.size());
+    };
+    fail_over(0);
+    const std::size_t leader = leader_of("q0", 1);
+    ASSERT_EQ(leader, leader_of(queues[leader], 1));
+    publish_to_all(leader, {"a", "b"});
+    fail_over(leader);
+    publish_to_all(0, {"b", "c"});
+    for (const Bytes& queue : queues)
+        EXPECT_EQ(take_q(nodes.client(0), queue), (IdList{"a", "b", "c"})) << queue;
 }
 
 TEST_P(ReplicatedDeduplicationTest, ItBeginsWhenAllMembersSupportIt) {

@@ -37,6 +37,27 @@ TEST_F(MoveTasksTest, MessagesGoBackToWhereTheyCameFrom) {
     EXPECT_EQ(task().at("ApproximateNumberOfMessagesMoved").to_number<int>(), 3);
 }
 
+TEST_F(MoveTasksTest, AQueueThatKnowsTheDeduplicationIdsGetsItsMessagesBack) {
+    amqp::Table arguments;
+    arguments.add_bool("x-message-deduplication", true)
+        .add_string("x-deduplication-header", "order")
+        .add_int("x-cache-size", 10);
+    declare("orders", std::move(arguments));
+    call("PurgeQueue", {{"QueueUrl", "dead"}});
+    call(
+        "SetQueueAttributes",
+        {{"QueueUrl", "orders"},
+         {"Attributes", {{"VisibilityTimeout", "1"}, {"RedrivePolicy", kRedrive}}}});
+    const boost::json::object id{{"order", {{"DataType", "String"}, {"StringValue", "7"}}}};
+    for (const char* const body : {"a", "b"}) send("orders", body, {{"MessageAttributes", id}});
+    EXPECT_EQ(bodies("orders"), "a");
+    advance(1s);
+    EXPECT_EQ(bodies("orders"), "");
+    call("StartMessageMoveTask", {{"SourceArn", kDead}});
+    EXPECT_EQ(counts("dead"), "0 0 0");
+    EXPECT_EQ(bodies("orders"), "a");
+}
+
 TEST_F(MoveTasksTest, SourceAndDestinationAreChecked) {
     EXPECT_EQ(
         error("StartMessageMoveTask", {{"SourceArn", "arn:aws:sqs:r:1:q"}}),

@@ -1,0 +1,33 @@
+// Recognises a successor: a message that a transaction publishes with the ID of a message that it
+// also settles. In a queue without a cache, that ID ends with the commit, so the successor is no
+// duplicate. But publishes are applied first, and a new leader gets them long before the acks.
+//
+// So the client's node remembers the IDs of a channel's unacknowledged messages, and marks the
+// successor. The mark travels with the message to whichever node leads the queue.
+#pragma once
+
+#include "broker/core/context/session_state.h"
+
+#include <set>
+
+namespace lvt::broker {
+
+/// Remembers the ID of an unacknowledged delivery, if it has one that ends with the message.
+void hold_id(
+    ChannelState& channel, ConsumerSlot slot, DeliveryIndex index, const QueueEntry& queue,
+    const Message& message);
+void forget_settled_ids(ChannelState& channel, const Settle& command);
+/// Must be called before the slot gets a new consumer.
+void forget_ids_of_slot(ChannelState& channel, ConsumerSlot slot);
+/// Forgets the IDs of the deliveries that basic.recover has requeued.
+void forget_recovered_ids(ChannelState& channel, const Recover& command);
+
+/// Returns the IDs of the messages that the channel's transaction acknowledges or discards.
+std::set<HeldId> ids_ending_with_commit(const ChannelState& channel);
+/// Adds the ID of the delivery to those that end with the channel's transaction.
+void note_announced_settle(ChannelState& channel, const AnnounceSettle& command);
+/// Marks the message if a queue of its route has one of `ending` for it, and removes that ID,
+/// because a second message with it is a duplicate of the first.
+void mark_successor(std::set<HeldId>& ending, const Route& route, MessagePtr& message);
+
+}  // namespace lvt::broker

@@ -1,0 +1,23 @@
+#include "broker/core/queue/id_accounts.h"
+
+namespace lvt::broker {
+
+std::optional<storage::QueueUid> IdAccounts::largest_led_cache() const {
+    return led_.empty() ? std::nullopt : std::optional(led_.rbegin()->second);
+}
+
+bool IdAccounts::leads_largest_cache() const {
+    return !led_.empty() &&
+           (replicated_.empty() || replicated_.rbegin()->first <= led_.rbegin()->first);
+}
+
+void IdAccounts::change(storage::QueueUid queue, const IdCounts& before, const IdCounts& after) {
+    gauge_ = gauge_ - before.all * kBytesPerId + after.all * kBytesPerId;
+    cached_ = cached_ - before.cached + after.cached;
+    if (!before.is_led) of_replicas_ -= before.all;
+    if (!after.is_led) of_replicas_ += after.all;
+    if (before.cached > 0) (before.is_led ? led_ : replicated_).erase({before.cached, queue});
+    if (after.cached > 0) (after.is_led ? led_ : replicated_).emplace(after.cached, queue);
+}
+
+}  // namespace lvt::broker

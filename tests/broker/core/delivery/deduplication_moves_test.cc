@@ -1,0 +1,180 @@
+// Deduplication never drops a message whose original is deleted afterwards.
+#include "tests/broker/core/support/deduplication_fixture.h"
+
+namespace lvt::broker {
+namespace {
+
+/// Each test has a queue that node 0 leads, and runs with a client there or at a follower.
+class DeduplicatedMovesTest : public DeduplicatingClusterTest {
+protected:
+    AdminReply move_errors(std::size_t node) {
+        AdminReply reply = nodes.node(node).administer(
+            MoveMessages{.vhost = "/", .queue = "errors", .target = "q"});
+        nodes.advance(Milliseconds{500});
+        return reply;
+    }
+    /// Returns a client that imports into "q", as `leveret ctl drain` does.
+    SimClient& drain_at(std::size_t node) {
+        SimClient& client = nodes.node(node).connect_owner();
+        client.open_channel(1);
+        confirm_mode(client);
+        client.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "q", .passive = true});
+        return client;
+    }
+    /// Returns a client in a transaction that holds the first message of "q", as tag 1.
+    SimClient& worker_at(std::size_t node, bool consumes) {
+        SimClient& client = nodes.client(node);
+        if (consumes) {
+            qos(client, 1);
+            client.consume(1, "q");
+            nodes.advance(Milliseconds{100});
+            EXPECT_EQ(deliveries(client).size(), 1u);
+            client.call<amqp::BasicCancelOk>(1, amqp::BasicCancel{"ctag", false});
+        } else {
+            EXPECT_TRUE(client.get(1, "q", false));
+        }
+        client.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+        return client;
+    }
+    static void send_job(SimClient& client, ByteView id, ByteView body) {
+        client.publish_with(1, "", "q", with_id(id), body);
+    }
+    void commit(SimClient& client) {
+        client.send(1, amqp::TxCommit{});
+        nodes.advance(Milliseconds{100});
+        client.expect<amqp::TxCommitOk>();
+    }
+};
+
+INSTANTIATE_TEST_SUITE_P(
+    Modes, DeduplicatedMovesTest, testing::Values(RemoteMode{0, 1}, RemoteMode{3, 5, 20}),
+    name_of_mode);
+
+TEST_P(DeduplicatedMovesTest, AnOperatorsMovePassesTheFilterAndLeavesItsId) {
+    upgrade();
+    declare_q(nodes.client(0), caching());
+    publish_at(0, {"known"});
+    EXPECT_EQ(take_q(nodes.client(0)), IdList{"known"});
+    for (const std::size_t node : {0u, 1u}) {
+        SimClient& client = nodes.client(node);
+        declare(client, "errors", {});
+        const Bytes fresh = "new at " + std::to_string(node);
+        publish_at(node, {"known", fresh}, "errors");
+        EXPECT_EQ(move_errors(leader_of("errors", node)).count, 2u);
+        publish_at(2, {"known", fresh});
+        EXPECT_EQ(take_q(client), (IdList{"known", fresh}));
+        EXPECT_TRUE(take_q(client, "errors").empty());
+        client.call<amqp::QueueDeleteOk>(1, amqp::QueueDelete{.queue = "errors"});
+    }
+}
+
+TEST_P(DeduplicatedMovesTest, ADrainPassesTheFilterAtAnyNodeAndThroughAFailover) {
+    upgrade();
+    declare_q(nodes.client(0), caching());
+    publish_at(0, {"a"});
+    for (const std::size_t node : {0u, 1u}) {
+        SimClient& drain = drain_at(node);
+        if (node == 1) nodes.stall(1, 0);
+        send_job(drain, "a", "drained");
+        nodes.advance(Milliseconds{100});
+        if (node == 1) fail_over(0);
+        EXPECT_EQ(confirms(drain).first, 1u);
+    }
+    nodes.unstall_all();
+    EXPECT_EQ(take_q(nodes.client(2)), (IdList{"a", "drained", "drained"}));
+}
+
+TEST_P(DeduplicatedMovesTest, MoversKeepTheirOriginalsWhileTheLeaderMayBeOld) {
+    upgrade(FeatureLevel::v0_4);
+    declare_q(nodes.client(0), caching());
+    declare(nodes.client(1), "errors", {});
+    publish_at(1, {"a"}, "errors");
+    const AdminReply reply = move_errors(1);
+    EXPECT_EQ(std::pair(reply.count, reply.left), std::pair(0ul, 1ul));
+    SimClient& drain = drain_at(1);
+    send_job(drain, "b", "b");
+    drain.expect<amqp::BasicNack>();
+    upgrade();
+    EXPECT_EQ(move_errors(1).count, 1u);
+    EXPECT_EQ(take_q(nodes.client(2)), IdList{"a"});
+}
+
+TEST_P(DeduplicatedMovesTest, ADelayKeepsWhetherAMessageWasPublishedOrMoved) {
+    upgrade();
+    SimClient& client = confirming_client(nodes.node(1));
+    amqp::ExchangeDeclare later{.exchange = "later", .type = Bytes(kDelayedMessageType)};
+    later.durable = true;
+    later.arguments.add_string("x-delayed-type", "fanout");
+    client.call<amqp::ExchangeDeclareOk>(1, later);
+    declare_q(nodes.client(0), caching().add_string("x-dead-letter-exchange", "later"));
+    bind(client, "q", "later");
+    const Bytes properties = with_id("a", amqp::Table().add_int("x-delay", 300));
+    client.publish_with(1, "later", "", properties, "first");
+    client.publish_with(1, "later", "", properties, "repeated");
+    nodes.advance(Milliseconds{1000});
+    SimClient& worker = nodes.client(2);
+    ASSERT_TRUE(worker.get(1, "q", false));
+    worker.nack(1, 1, false, false);
+    nodes.advance(Milliseconds{1000});
+    EXPECT_EQ(take_q(worker), IdList{"first"});
+}
+
+TEST_P(DeduplicatedMovesTest, ATransactionReplacesAJobOnceAndDropsOtherDuplicates) {
+    for (const FeatureLevel level : {FeatureLevel::v0_4, FeatureLevel::v0_5}) {
+        upgrade(level);
+        declare_q(nodes.client(0), deduplicating());
+        for (const std::size_t node : {0u, 1u}) {
+            for (const bool consumes : {false, true}) {
+                publish_at(2, {"job", "waiting"});
+                SimClient& worker = worker_at(node, consumes);
+                send_job(worker, "job", "next");
+                send_job(worker, "job", "next again");
+                send_job(worker, "waiting", "waiting again");
+                worker.ack(1, 1);
+                commit(worker);
+                publish_at(2, {"job"});
+                EXPECT_EQ(take_q(nodes.client(2)), (IdList{"waiting", "next"})) << node << consumes;
+            }
+        }
+    }
+}
+
+TEST_P(DeduplicatedMovesTest, AnIdOutlastsATransactionThatRequeuesOrThatHasACache) {
+    upgrade();
+    for (const bool caches : {false, true}) {
+        declare_q(nodes.client(0), caches ? caching() : deduplicating());
+        publish_at(2, {"job"});
+        SimClient& worker = worker_at(1, false);
+        worker.nack(1, 1, false, !caches);
+        send_job(worker, "job", "next");
+        commit(worker);
+        EXPECT_EQ(take_q(nodes.client(2)), caches ? IdList{} : IdList{"job"});
+        worker.call<amqp::QueueDeleteOk>(1, amqp::QueueDelete{.queue = "q"});
+    }
+}
+
+TEST_P(DeduplicatedMovesTest, ASuccessorSurvivesWhenItOvertakesItsAckInAFailover) {
+    upgrade();
+    declare_q(nodes.client(0), deduplicating());
+    for (const bool transacted : {true, false}) {
+        const std::size_t leader = leader_of("q", 1);
+        const std::size_t follower = (leader + 1) % 3;
+        publish_at(follower, {"job"});
+        SimClient& worker =
+            transacted ? worker_at(follower, false) : confirming_client(nodes.node(follower));
+        ASSERT_TRUE(transacted || worker.get(1, "q", false));
+        nodes.stall(follower, leader);
+        worker.ack(1, 1);
+        send_job(worker, "job", "next");
+        if (transacted) worker.send(1, amqp::TxCommit{});
+        nodes.advance(Milliseconds{50});
+        nodes.crash(leader);
+        nodes.unstall_all();
+        fail_over(leader);
+        EXPECT_EQ(worker.take_all().size(), 1u);
+        EXPECT_EQ(take_q(nodes.client(follower)), IdList{"next"}) << transacted;
+    }
+}
+
+}  // namespace
+}  // namespace lvt::broker
