@@ -121,6 +121,7 @@ leveret_library(leveret_core CORE_HEADERS
         api/stats_history.cc
         context/client_limits.cc
         context/deprecation.cc
+        context/ignored_deduplication.cc
         context/message_clock.cc
         context/permission_check.cc
         context/pinned_memory.cc

@@ -1,4 +1,5 @@
 // The end of a start, and what a clean stop leaves behind.
+#include "broker/core/context/ignored_deduplication.h"
 #include "broker/core/core_state.h"
 
 #include <algorithm>
@@ -26,6 +27,7 @@ Result<void> CoreState::finish_recovery(Lsn last, Time now) {
             definitions_.change(command, true);
     }
     definitions_.restore();
+    warn_of_ignored_deduplication(core_);
     paging_.reclaim_when_empty();
     return shards_.restore(recovery_.take_shard_logs(), last);
 }

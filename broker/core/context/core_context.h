@@ -86,6 +86,8 @@ struct CoreContext {
     std::uint64_t key_bytes = 0;
     /// It must outlive the queues.
     IdAccounts ids{key_bytes};
+    /// These are hashes of the warnings about ignored arguments that have been logged.
+    std::set<std::size_t> logged_warnings;
     StorageFindings findings;
     Topology topology;
     PinnedMemory pinned{topology, options.pinned_bytes_max, &key_bytes};

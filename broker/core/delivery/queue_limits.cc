@@ -1,6 +1,7 @@
 #include "broker/core/delivery/queue_limits.h"
 
 #include "broker/core/api/tables.h"
+#include "broker/core/context/ignored_deduplication.h"
 #include "broker/core/delivery/deduplication.h"
 #include "broker/core/queue/key_table.h"
 #include "broker/core/topology/queue_arguments.h"
@@ -72,6 +73,7 @@ void QueueLimits::apply_settings(QueueEntry& entry, const QueueEntry* like) {
         settings.delivery_limit = compatibility.default_delivery_limit;
     settings.default_consumer_timeout_ms =
         static_cast<std::uint64_t>(core_.options.consumer_timeout.count());
+    warn_of_ignored_deduplication(core_, entry, entry.arguments);
     entry.ids.open(core_.ids, entry.uid);
     entry.count_ids();
     if (!entry.here) return;

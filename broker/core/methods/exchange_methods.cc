@@ -1,6 +1,7 @@
 #include "broker/core/methods/exchange_methods.h"
 
 #include "broker/core/context/deprecation.h"
+#include "broker/core/context/ignored_deduplication.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/new_features.h"
 #include "broker/core/methods/event_access.h"
@@ -113,6 +114,7 @@ Done ExchangeMethods::answer(ChannelState& channel, const amqp::ExchangeDeclare&
     if (!exchange) return not_found("exchange", method.exchange, vhost);
     Done same = check_equivalent(*exchange, method, vhost.name());
     if (same.has_error()) return same;
+    warn_of_exchange_deduplication(core_, vhost.name(), method.exchange, method.arguments);
     const bool made_durable = exchange->durable && !exchange->predeclared;
     sessions_.reply_unchanged(channel, made_durable, method.no_wait, amqp::ExchangeDeclareOk{});
     return {};

@@ -4,6 +4,7 @@
 #include "broker/core/api/mqtt_sessions.h"
 #include "broker/core/context/access_waits.h"
 #include "broker/core/context/deprecation.h"
+#include "broker/core/context/ignored_deduplication.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/default_queue_type.h"
 #include "broker/core/definitions/definitions.h"
@@ -265,6 +266,7 @@ Done QueueMethods::answer(ChannelState& channel, const amqp::QueueDeclare& metho
     if (is_locked(*queue, session) || queue->exclusive != method.exclusive) return locked(*queue);
     Done same = check_equivalent(*queue, method, session.vhost->name());
     if (same.has_error()) return same;
+    warn_of_ignored_deduplication(core_, *queue, method.arguments);
     if (!queue->here) {
         Done asked = remote_.declare(channel, *queue, method.no_wait);
         // If the queue ends with its node before the answer comes, the method creates it again.
