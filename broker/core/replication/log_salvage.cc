@@ -16,9 +16,11 @@ using storage::Lsn;
 
 namespace {
 
-/// Calls `visit(storage::QueueUid)` for each queue that the entry of a commit names.
+/// Calls `visit(storage::QueueUid)` for each queue that the entry of a commit names. It skips counts,
+/// because version 0.4.0 writes some deduplication IDs into the log of another shard.
 template <class Visit>
 void for_each_queue_in(const storage::RecordEntry& entry, Visit visit) {
+    if (std::holds_alternative<storage::CountsEntry>(entry)) return;
     std::visit(
         [&](const auto& one) {
             if constexpr (requires { one.targets; }) {
