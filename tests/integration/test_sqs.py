@@ -5,6 +5,7 @@ word for word.
 """
 
 import base64
+import hashlib
 import http.client
 import json
 import os
@@ -301,6 +302,59 @@ class BesideAmqp(SqsCase):
             ),
             (got["Body"], got["MessageId"], got["MessageAttributes"]),
         )
+
+
+class ForeignBytes(SqsCase):
+    @staticmethod
+    def checksum(attributes):
+        """Computes MD5OfMessageAttributes as the SDKs do."""
+        def sized(data):
+            return len(data).to_bytes(4, "big") + data
+
+        data = b""
+        for name, one in sorted(attributes.items()):
+            value = one.get("BinaryValue")
+            value = base64.b64decode(value) if isinstance(value, str) else value
+            data += sized(name.encode()) + sized(one["DataType"].encode())
+            data += b"\2" + sized(value) if value else b"\1" + sized(one["StringValue"].encode())
+        return hashlib.md5(data).hexdigest()
+
+    def test_any_header_gives_a_readable_answer_with_the_right_checksum(self):
+        sqs, channel = self.boto(), self.channel()
+        channel.confirm_delivery()
+        url = sqs.create_queue(QueueName="q")["QueueUrl"]
+        headers = {b"gr\xf6\xdfe": "a", b"gr\xfc\xdfe": "b", "bell\a": "c", "größe": "d",
+                   "raw": b"\xff", "twice": "e", "sqs.twice": "f", "": "g", "long": "h",
+                   "x-sqs-types": {"raw": "String", "größe": b"String.\xff"},
+                   "x-sqs-names": {"long": b"long\xff"}}
+
+        def in_json(**fields):
+            return self.ask("ReceiveMessage", fields)[1]
+
+        everything = ["gr%F6%DFe", "gr%FC%DFe", "bell%07", "größe", "raw", "twice", "long%FF"]
+        for receive in (sqs.receive_message, in_json):
+            for wanted, names in ((["All"], everything),
+                                  (["gr%.*", "raw", "tw"], [*everything[:2], "raw"])):
+                channel.basic_publish("", "q", "body", pika.BasicProperties(headers=headers))
+                message, = receive(QueueUrl=url, MessageAttributeNames=wanted,
+                                   WaitTimeSeconds=20)["Messages"]
+                attributes = message["MessageAttributes"]
+                self.assertEqual(sorted(names), sorted(attributes))
+                self.assertEqual("Binary", attributes["raw"]["DataType"])
+                self.assertEqual(self.checksum(attributes), message["MD5OfMessageAttributes"])
+                sqs.delete_message(QueueUrl=url, ReceiptHandle=message["ReceiptHandle"])
+
+    def test_a_form_cannot_store_bytes_that_are_not_utf_8(self):
+        sqs = self.boto()
+        url = sqs.create_queue(QueueName="q", tags={"bell": "\a"})["QueueUrl"]
+        for form in ("Action=TagQueue&Tag.1.Key=k&Tag.1.Value=%F6",
+                     "Action=AddPermission&Label=%F6&AWSAccountId.1=1&ActionName.1=SendMessage"):
+            connection = http.client.HTTPConnection("127.0.0.1", self.sqs_port)
+            self.addCleanup(connection.close)
+            connection.request("POST", urllib.parse.urlparse(url).path, form)
+            response = connection.getresponse()
+            self.assertIn("valid UTF-8", response.read().decode())
+        self.assertEqual({"bell": "%07"}, sqs.list_queue_tags(QueueUrl=url)["Tags"])
 
 
 class NewerProtocol(SqsCase):

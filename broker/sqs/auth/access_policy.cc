@@ -285,7 +285,11 @@ ApiResult<Bytes> with_statement(ByteView policy, const AddPermission& statement,
         {"Principal", json::object{{"AWS", one_or_all(accounts)}}},
         {"Action", one_or_all(actions)},
         {"Resource", arn}});
-    return json::serialize(whole);
+    Bytes text = json::serialize(whole);
+    // A form can carry any bytes, with which the stored policy could not be read again.
+    if (!parsed_policy(text).is_object())
+        return invalid_label(statement.label, "The statement is not valid UTF-8");
+    return text;
 }
 
 ApiResult<Bytes> without_statement(ByteView policy, ByteView label) {

@@ -1,12 +1,26 @@
 #include "broker/sqs/wire/fields.h"
 
 #include "protocol/base/parse_number.h"
+#include "protocol/base/utf8.h"
 
 #include <boost/json/array.hpp>
 #include <boost/json/value.hpp>
 #include <fmt/format.h>
 
 namespace lvt::sqs {
+
+namespace {
+
+bool is_unicode(ByteView text) {
+    while (!text.empty()) {
+        const std::size_t size = unicode_sequence_size(text);
+        if (size == 0) return false;
+        text.remove_prefix(size);
+    }
+    return true;
+}
+
+}  // namespace
 
 namespace json = boost::json;
 
@@ -98,6 +112,11 @@ Texts Fields::text_map(ByteView name) {
             out[Bytes(key)] = Bytes(*text);
         else
             note_type(name);
+    }
+    // Tags and attributes are stored as JSON, and a form can carry any bytes.
+    for (const auto& [key, value] : out) {
+        if (is_unicode(key) && is_unicode(value)) continue;
+        note(ErrorCode::invalid_parameter_value, fmt::format("{} must be valid UTF-8.", name));
     }
     return out;
 }

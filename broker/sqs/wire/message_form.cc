@@ -12,6 +12,7 @@
 #include <algorithm>
 #include <bit>
 #include <functional>
+#include <map>
 
 namespace lvt::sqs {
 
@@ -155,6 +156,23 @@ ByteView amqp_id_of(const broker::Message& message) {
     return amqp::Properties(message.properties()).message_id().value_or("");
 }
 
+/// Returns the strings in the table `header` by name.
+std::map<ByteView, ByteView> strings_in(amqp::TableView headers, ByteView header) {
+    std::map<ByteView, ByteView> out;
+    const auto table = headers.find(header);
+    for (const auto& [name, value] : amqp::TableView(table ? table->table().value_or("") : ""))
+        if (const auto text = value.string()) out.emplace(name, *text);
+    return out;
+}
+
+/// An AMQP publisher can write any type into kTypes.
+bool fits_type(ByteView value, ByteView type) {
+    const ByteView base = type.substr(0, type.find('.'));
+    return is_message_text(type) &&
+           (base == "Binary" || ((base == "String" || base == "Number") && is_message_text(value)));
+}
+
+/// All names and strings are message text, so the client computes the same checksum from them.
 std::vector<MessageAttribute> attributes_of(const broker::Message& message) {
     const amqp::Properties properties(message.properties());
     std::vector<MessageAttribute> out;
@@ -167,20 +185,21 @@ std::vector<MessageAttribute> attributes_of(const broker::Message& message) {
     }
     if (const auto headers = properties.headers()) {
         const amqp::TableView view(*headers);
-        const auto known = view.find(kTypes);
-        const amqp::TableView types(known ? known->table().value_or("") : "");
-        const auto has_long = view.find(kLongNames);
-        const amqp::TableView long_names(has_long ? has_long->table().value_or("") : "");
+        // An entry is used once, so that repeated headers do not multiply it.
+        auto types = strings_in(view, kTypes);
+        auto long_names = strings_in(view, kLongNames);
         for (const auto& [name, value] : view) {
             const bool escaped = name.starts_with(kEscape);
             if (has_meaning(name) && !escaped) continue;
             auto attribute = attribute_of(name.substr(escaped ? kEscape.size() : 0), value);
             if (!attribute) continue;
-            if (const auto type = types.find(name); type && type->string())
-                attribute->type = Bytes(*type->string());
-            if (const auto whole = long_names.find(name); whole && whole->string())
-                attribute->name = Bytes(*whole->string());
-            out.push_back(std::move(*attribute));
+            if (const auto type = types.find(name);
+                type != types.end() && fits_type(attribute->value, type->second))
+                attribute->type = types.extract(type).mapped();
+            if (const auto whole = long_names.find(name); whole != long_names.end())
+                attribute->name = long_names.extract(whole).mapped();
+            attribute->name = as_message_text(std::move(attribute->name));
+            if (!attribute->name.empty()) out.push_back(std::move(*attribute));
         }
     }
     return out;
@@ -191,6 +210,31 @@ bool is_wanted(const std::vector<Bytes>& wanted, ByteView name) {
         if (one == "All" || one == "ALL" || one == "*" || one == name) return true;
         return one.ends_with(".*") && name.starts_with(ByteView(one).substr(0, one.size() - 2));
     });
+}
+
+/// Sorts the attributes by name, and keeps the wanted ones. Of a repeated name it keeps the first.
+void select_attributes(std::vector<MessageAttribute>& all, const std::vector<Bytes>& wanted) {
+    if (all.empty()) return;
+    std::ranges::stable_sort(all, {}, &MessageAttribute::name);
+    all.erase(std::ranges::unique(all, {}, &MessageAttribute::name).begin(), all.end());
+    // Each pattern selects a range. This has the end of the longest range that starts at a place.
+    std::vector<std::size_t> ends(all.size() + 1);
+    for (const ByteView one : wanted) {
+        if (one == "All" || one == "ALL" || one == "*") return;
+        const bool is_prefix = one.ends_with(".*");
+        const ByteView start = is_prefix ? one.substr(0, one.size() - 2) : one;
+        const auto range = std::ranges::equal_range(all, start, {}, [&](const auto& attribute) {
+            return ByteView(attribute.name).substr(0, is_prefix ? start.size() : ByteView::npos);
+        });
+        std::size_t& end = ends[static_cast<std::size_t>(range.begin() - all.begin())];
+        end = std::max(end, static_cast<std::size_t>(range.end() - all.begin()));
+    }
+    std::vector<MessageAttribute> selected;
+    for (std::size_t i = 0, end = 0; i < all.size(); ++i) {
+        end = std::max(end, ends[i]);
+        if (i < end) selected.push_back(std::move(all[i]));
+    }
+    all = std::move(selected);
 }
 
 /// Clients parse a MessageId as a UUID, and name the entries of batches by it.
@@ -254,7 +298,6 @@ void write_system_attributes(
     if (has_any) out.end_object();
 }
 
-/// AMQP headers may repeat a name. The object keeps one value for it.
 json::object attributes_json(const std::vector<MessageAttribute>& attributes) {
     json::object out(attributes.size());
     for (const MessageAttribute& one : attributes) {
@@ -347,12 +390,9 @@ void write_received(
     if (!is_message_text(body)) {
         encoded = base64_encoded(body);
         body = encoded;
-        attributes.push_back({"amqp.body_encoding", "String", "base64"});
+        attributes.insert(attributes.begin(), {"amqp.body_encoding", "String", "base64"});
     }
-    std::ranges::sort(attributes, {}, &MessageAttribute::name);
-    std::erase_if(attributes, [&](const MessageAttribute& one) {
-        return !is_wanted(wanted.attribute_names, one.name);
-    });
+    select_attributes(attributes, wanted.attribute_names);
     out.begin_object();
     out.key("MessageId").string(message_id(delivery));
     out.key("ReceiptHandle").string(delivery.receipt_handle);

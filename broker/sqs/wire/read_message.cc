@@ -168,6 +168,15 @@ std::optional<ApiError> fault_of(const SendEntry& entry, ByteView queue) {
     return fault_for_kind(entry, queue);
 }
 
+/// Returns the size of the first character, or 0 if XML does not permit it or it is not UTF-8.
+inline std::size_t permitted_character_size(ByteView text) {
+    const auto first = static_cast<unsigned char>(text.front());
+    if (first < 0x80)
+        return first >= 0x20 || first == '\t' || first == '\n' || first == '\r' ? 1 : 0;
+    if (text.starts_with("\xEF\xBF\xBE") || text.starts_with("\xEF\xBF\xBF")) return 0;
+    return unicode_sequence_size(text);
+}
+
 }  // namespace
 
 std::optional<ApiError> fault_of_name(ByteView value, const char* parameter) {
@@ -190,21 +199,27 @@ ApiError not_of_this_kind(ByteView value, const char* parameter) {
 }
 
 bool is_message_text(ByteView text) {
-    constexpr ByteView no_characters[] = {"\xEF\xBF\xBE", "\xEF\xBF\xBF"};
     if (all_bytes(text, [](unsigned char c) { return c >= 0x20 && c < 0x80; })) return true;
     while (!text.empty()) {
-        const auto first = static_cast<unsigned char>(text.front());
-        if (first >= 0x20 && first < 0x80) {
-            text.remove_prefix(1);
-            continue;
-        }
-        if (first < 0x20 && first != '\t' && first != '\n' && first != '\r') return false;
-        const std::size_t size = unicode_sequence_size(text);
+        const std::size_t size = permitted_character_size(text);
         if (size == 0) return false;
-        if (text.starts_with(no_characters[0]) || text.starts_with(no_characters[1])) return false;
         text.remove_prefix(size);
     }
     return true;
+}
+
+Bytes as_message_text(Bytes text) {
+    if (is_message_text(text)) return text;
+    Bytes out;
+    for (ByteView rest = text; !rest.empty();) {
+        const std::size_t size = permitted_character_size(rest);
+        if (size > 0)
+            out += rest.substr(0, size);
+        else
+            out += fmt::format("%{:02X}", static_cast<unsigned char>(rest.front()));
+        rest.remove_prefix(std::max<std::size_t>(size, 1));
+    }
+    return out;
 }
 
 ApiResult<SendEntry> read_message(const json::object& object, ByteView queue) {

@@ -9,6 +9,8 @@ namespace lvt::sqs {
 
 /// Returns whether the text has only characters that SQS accepts, which are those of XML.
 [[nodiscard]] bool is_message_text(ByteView text);
+/// Writes each byte that is no part of such a character as %XX.
+[[nodiscard]] Bytes as_message_text(Bytes text);
 
 /// Checks the ID of a group, a deduplication or an attempt. It may have at most 128 characters, and
 /// no spaces or control characters.

@@ -112,7 +112,8 @@ http::Response response_of(Protocol protocol, std::string body, ByteView request
     response.content_type = protocol == Protocol::json    ? kJsonType
                             : protocol == Protocol::query ? "text/xml"
                                                           : "application/json";
-    response.body = std::move(body);
+    // One wrong byte would make a parser reject the whole answer. Such bytes occur only in strings.
+    response.body = as_message_text(std::move(body));
     return response;
 }
 

@@ -326,6 +326,15 @@ TEST(Answer, AMalformedBodyIsNotConvertedToXml) {
     EXPECT_EQ(write_answer(Protocol::query, "ReceiveMessage", body, "id").status, 500U);
 }
 
+TEST(Answer, BytesThatAreNoTextAreEscapedInEveryProtocol) {
+    const json::object answer{{"Tags", {{"gr\xF6\xDF", "\xED\xA0\x80 \xC3\xB6"}}}};
+    for (const Protocol protocol : {Protocol::json, Protocol::query, Protocol::query_json}) {
+        const std::string body = write_answer(protocol, "ListQueueTags", answer, "id").body;
+        EXPECT_NE(body.find("gr%F6%DF"), std::string::npos) << body;
+        EXPECT_NE(body.find("%ED%A0%80 \xC3\xB6"), std::string::npos) << body;
+    }
+}
+
 TEST(Answer, BatchesInXml) {
     const json::object answer{
         {"Successful", {{{"Id", "a"}}}}, {"Failed", {{{"Id", "b"}, {"SenderFault", true}}}}};
