@@ -37,6 +37,7 @@ void EventExchange::publish() {
         const MessagePtr message = MessageBuilder::build(core_.pool, parts, {});
         Route route;
         vhost->route(vhost->find_exchange(kEventExchange), *message, route);
+        core_.work.add_route(route.passed);
         dead_letters_.publish(route, message);
     }
 }

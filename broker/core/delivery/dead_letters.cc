@@ -148,6 +148,7 @@ RemoteMoves DeadLetters::forward(
         deaths && (from.entry.settings.dead_letter_routing_key || deaths->has_spent_cc());
     from.entry.vhost->route(
         exchange, *message, route, has_own_key ? std::vector<Bytes>() : copy_keys(*message));
+    core_.work.add_route(route.passed);
     split_off_other_logs(route, from.entry);
     const auto forms_cycle = [&](const QueueEntry& target) {
         // A delay queue has no name of its own, and routes its messages again later.

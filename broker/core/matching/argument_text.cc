@@ -23,23 +23,25 @@ Bytes floating(double value) {
     return text;
 }
 
-Bytes array_term(ByteView bytes) {
-    Bytes out = "[";
-    amqp::ArrayView(bytes).for_each([&](const FieldValue& value) {
-        if (out.size() > 1) out += ',';
-        out += fmt::format("{{{},{}}}", value.type_name(), erlang_term(value));
-    });
-    return out + ']';
-}
-
-Bytes table_term(ByteView bytes) {
-    Bytes out = "[";
-    for (const auto& [name, value] : amqp::TableView(bytes)) {
-        if (out.size() > 1) out += ',';
-        out +=
-            fmt::format("{{{},{},{}}}", erlang_binary(name), value.type_name(), erlang_term(value));
+/// All levels append to one string, so that deep nesting does not copy the text again and again.
+void append_term(Bytes& out, const FieldValue& value) {
+    if (!value.table() && !value.array()) {
+        out += erlang_term(value);
+        return;
     }
-    return out + ']';
+    const std::size_t begin = out.append("[").size();
+    const auto append_entry = [&](ByteView prefix, const FieldValue& one) {
+        out.append(out.size() > begin ? ",{" : "{").append(prefix).append(one.type_name()) += ',';
+        append_term(out, one);
+        out += '}';
+    };
+    if (value.table()) {
+        for (const auto& [name, one] : amqp::TableView(value.raw))
+            append_entry(erlang_binary(name) + ',', one);
+    } else {
+        amqp::ArrayView(value.raw).for_each([&](const FieldValue& one) { append_entry({}, one); });
+    }
+    out += ']';
 }
 
 }  // namespace
@@ -57,8 +59,11 @@ Bytes erlang_text(const FieldValue& value) {
     if (const auto integer = value.integer()) return std::to_string(*integer);
     if (const auto string = value.string()) return Bytes(*string);
     if (const auto boolean = value.boolean()) return *boolean ? "true" : "false";
-    if (const auto table = value.table()) return table_term(*table);
-    if (const auto array = value.array()) return array_term(*array);
+    if (value.table() || value.array()) {
+        Bytes out;
+        append_term(out, value);
+        return out;
+    }
     const char* const raw = value.raw.data();
     switch (value.tag) {
         case 'T':

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <bit>
+#include <tuple>
 
 namespace lvt::broker {
 
@@ -14,6 +15,8 @@ namespace {
 constexpr std::uint64_t kNoCondition = 0;
 /// An entry may have its own node and bucket in the map, and has a node in a set.
 constexpr std::uint64_t kHeaderEntryBytes = 144;
+/// This is the size of a short condition. Checking it costs about as much as passing a binding.
+constexpr std::size_t kConditionBytes = 8;
 
 std::optional<long double> number_of(const amqp::FieldValue& value) {
     if (const auto integer = value.integer()) return *integer;
@@ -58,6 +61,65 @@ std::uint64_t hash_of_value(const amqp::FieldValue& value, std::optional<long do
     return scramble(std::bit_cast<std::uint64_t>(static_cast<double>(*number) + 0.0));
 }
 
+/// Sorts the headers of a message, so that a condition is checked without a scan.
+class SortedHeaders {
+public:
+    /// A message may pass many exchanges, so the last result is kept. It is valid until the thread's
+    /// next call.
+    static const SortedHeaders& of(ByteView bytes, bool integers_match_floats) {
+        thread_local SortedHeaders last;
+        if (last.bytes_ != bytes || last.integers_match_floats_ != integers_match_floats)
+            last.assign(bytes, integers_match_floats);
+        return last;
+    }
+
+    bool integers_match_floats() const { return integers_match_floats_; }
+    std::size_t size() const { return entries_.size(); }
+    /// Returns the hashes of all conditions that the message may meet, sorted and without repeats.
+    const std::vector<std::uint64_t>& hashes() const { return hashes_; }
+
+    /// Returns the first header with this name, or null.
+    const amqp::FieldValue* find(ByteView name) const {
+        const auto found =
+            std::ranges::lower_bound(entries_, Key(hash_of(name), name), {}, &Entry::key);
+        return found != entries_.end() && found->key.second == name ? &found->value : nullptr;
+    }
+
+private:
+    /// The hash of the name comes first, because it is compared faster.
+    using Key = std::pair<std::uint64_t, ByteView>;
+    struct Entry {
+        Key key;
+        amqp::FieldValue value;
+    };
+
+    void assign(ByteView bytes, bool integers_match_floats) {
+        bytes_ = bytes;
+        integers_match_floats_ = integers_match_floats;
+        entries_.clear();
+        hashes_ = {kNoCondition};
+        for (const auto& [name, value] : amqp::TableView(bytes_)) {
+            const std::uint64_t presence = hash_of(name);
+            entries_.push_back({{presence, name}, value});
+            hashes_.push_back(presence);
+            hashes_.push_back(
+                presence + hash_of_value(value, number_in_header(value, integers_match_floats)));
+        }
+        // The address keeps repeated names in their order.
+        std::ranges::sort(entries_, {}, [](const Entry& one) {
+            return std::pair(one.key, one.key.second.data());
+        });
+        std::ranges::sort(hashes_);
+        hashes_.erase(std::unique(hashes_.begin(), hashes_.end()), hashes_.end());
+    }
+
+    /// The entries refer to this copy.
+    Bytes bytes_;
+    bool integers_match_floats_ = false;
+    std::vector<Entry> entries_;
+    std::vector<std::uint64_t> hashes_{kNoCondition};
+};
+
 /// Reads the arguments of a binding.
 class HeaderConditions {
 public:
@@ -82,12 +144,13 @@ public:
         return all;
     }
 
-    bool are_met(amqp::TableView headers, bool integers_match_floats) const {
+    bool are_met(const SortedHeaders& headers) const {
         for (const auto& [name, expected] : arguments_) {
             if (!is_condition(name)) continue;
-            const auto actual = headers.find(name);
-            const bool is_met = actual && (asks_for_presence(expected) ||
-                                           same_value(expected, *actual, integers_match_floats));
+            const amqp::FieldValue* const actual = headers.find(name);
+            const bool is_met =
+                actual && (asks_for_presence(expected) ||
+                           same_value(expected, *actual, headers.integers_match_floats()));
             if (is_met == is_any_) return is_met;
         }
         return !is_any_;
@@ -109,6 +172,13 @@ HeaderConditions conditions_of(const Binding& binding) {
 }
 
 }  // namespace
+
+bool HeaderIndex::ByKey::operator()(const Binding* a, const Binding* b) const {
+    const auto rank = [](const Binding* const& one) {
+        return std::tie(one->first.to_queue, one->first.destination, one);
+    };
+    return a != b && rank(a) < rank(b);
+}
 
 std::uint64_t HeaderIndex::size_of(amqp::TableView arguments) {
     const HeaderConditions conditions(arguments);
@@ -138,31 +208,39 @@ void HeaderIndex::erase(const Binding& binding) {
 }
 
 std::size_t HeaderIndex::match(
-    amqp::TableView headers, bool integers_match_floats, std::vector<Destination>& out) const {
-    std::vector<std::uint64_t> hashes{kNoCondition};
-    for (const auto& [name, value] : headers) {
-        const std::uint64_t presence = hash_of(name);
-        hashes.push_back(presence);
-        hashes.push_back(
-            presence + hash_of_value(value, number_in_header(value, integers_match_floats)));
-    }
-    // A message that repeats a header must not multiply the candidates.
-    std::ranges::sort(hashes);
-    hashes.erase(std::unique(hashes.begin(), hashes.end()), hashes.end());
-
+    ByteView headers, bool integers_match_floats, std::vector<Destination>& out) const {
+    const SortedHeaders& sorted = SortedHeaders::of(headers, integers_match_floats);
+    const std::vector<std::uint64_t>& hashes = sorted.hashes();
     std::vector<const Binding*> candidates;
-    for (const std::uint64_t hash : hashes) {
-        const auto found = bindings_.find(hash);
-        if (found == bindings_.end()) continue;
-        candidates.insert(candidates.end(), found->second.begin(), found->second.end());
+    std::size_t sets = 0;
+    const auto add = [&](const auto& filed) {
+        candidates.insert(candidates.end(), filed.begin(), filed.end());
+        ++sets;
+    };
+    // The smaller side is walked, so that many small exchanges do not each pay for a large message.
+    if (bindings_.size() < hashes.size()) {
+        for (const auto& [hash, filed] : bindings_)
+            if (std::ranges::binary_search(hashes, hash)) add(filed);
+    } else {
+        for (const std::uint64_t hash : hashes)
+            if (const auto found = bindings_.find(hash); found != bindings_.end())
+                add(found->second);
     }
-    if (!std::ranges::is_sorted(candidates, ByKey())) std::ranges::sort(candidates, ByKey());
+    std::size_t work = sorted.size() + candidates.size();
+    if (sets > 1 && !std::ranges::is_sorted(candidates, ByKey())) {
+        // A binding may be there once per condition, and addresses are compared faster than keys.
+        std::ranges::sort(candidates);
+        candidates.erase(std::unique(candidates.begin(), candidates.end()), candidates.end());
+        std::ranges::sort(candidates, ByKey());
+    }
     candidates.erase(std::unique(candidates.begin(), candidates.end()), candidates.end());
     for (const Binding* const binding : candidates) {
-        if (conditions_of(*binding).are_met(headers, integers_match_floats))
-            out.push_back(binding->second);
+        work += work_of(binding->first.arguments);
+        if (conditions_of(*binding).are_met(sorted)) out.push_back(binding->second);
     }
-    return candidates.size();
+    return work;
 }
+
+std::size_t HeaderIndex::work_of(ByteView table) { return table.size() / kConditionBytes; }
 
 }  // namespace lvt::broker

@@ -19,14 +19,18 @@ public:
     /// The binding must keep its address until it is erased.
     void insert(const Binding& binding);
     void erase(const Binding& binding);
-    /// Appends the destinations of the matching bindings, in the order of their keys. Returns the
-    /// number of bindings that it has compared.
+    /// Appends the destinations of the matching bindings, in the order of their names. `headers` is
+    /// a valid table. Returns the work for TurnWork::add_route(): the headers, and the bindings
+    /// that it has compared with their conditions.
     std::size_t match(
-        amqp::TableView headers, bool integers_match_floats, std::vector<Destination>& out) const;
+        ByteView headers, bool integers_match_floats, std::vector<Destination>& out) const;
+    /// Returns the work of one pass over a table, in the same unit.
+    static std::size_t work_of(ByteView table);
 
 private:
+    /// Ignores the arguments, which may be long.
     struct ByKey {
-        bool operator()(const Binding* a, const Binding* b) const { return a->first < b->first; }
+        bool operator()(const Binding* a, const Binding* b) const;
     };
 
     /// The key is the hash of a condition. A binding with `x-match` "any" is filed under each of

@@ -83,6 +83,7 @@ DeathHeaders::DeathHeaders(
                 !has_keys_of(TableView(deaths.front().table), message);
     others_ = compatibility.reorders_deaths ? group(deaths) : std::move(deaths);
     extract_known();
+    if (reason_ != kRejected) list_visited();
 }
 
 DeathHeaders::Death DeathHeaders::read(ByteView table) {
@@ -218,16 +219,20 @@ Table DeathHeaders::counted_up(const Death& death) const {
 bool DeathHeaders::forms_cycle(ByteView queue) const {
     if (reason_ == kRejected) return false;
     if (queue == queue_) return true;
+    return std::ranges::binary_search(visited_, queue);
+}
+
+void DeathHeaders::list_visited() {
     if (died_in_) {
-        bool found = false;
-        ArrayView(*died_in_).for_each([&](const FieldValue& name) { found |= name.raw == queue; });
-        return found;
+        ArrayView(*died_in_).for_each(
+            [&](const FieldValue& name) { visited_.push_back(name.raw); });
+    } else {
+        for (const Death& death : others_) {
+            if (death.reason == kRejected) break;
+            visited_.push_back(death.queue);
+        }
     }
-    for (const Death& death : others_) {
-        if (death.reason == kRejected) return false;
-        if (death.queue == queue) return true;
-    }
-    return false;
+    std::ranges::sort(visited_);
 }
 
 namespace {

@@ -44,6 +44,7 @@ private:
     static Death read(ByteView table);
     static std::vector<Death> group(const std::vector<Death>& deaths);
     void extract_known();
+    void list_visited();
 
     amqp::Table first_death() const;
     amqp::Table counted_up(const Death& death) const;
@@ -62,6 +63,8 @@ private:
     bool first_ = true;
     /// This is the previous value of kDiedIn.
     std::optional<ByteView> died_in_;
+    /// The message has been in these queues since a client last rejected it. They are sorted.
+    std::vector<ByteView> visited_;
 };
 
 /// Returns the queue that dead-lettered the message last, or nothing if it is not a dead letter.

@@ -4,6 +4,7 @@
 #include "broker/core/context/ignored_deduplication.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/new_features.h"
+#include "broker/core/matching/header_index.h"
 #include "broker/core/methods/event_access.h"
 #include "broker/core/methods/queue_methods.h"
 #include "broker/core/topology/argument_check.h"
@@ -227,6 +228,7 @@ amqp::AmqpResult<std::optional<MetadataCommand>> ExchangeMethods::plan(
 
 template <class M, class Ok>
 Done ExchangeMethods::bind(ChannelState& channel, const BindingRequest& request, bool no_wait) {
+    core_.client_work.add_route(HeaderIndex::work_of(request.arguments.bytes()));
     auto command = plan(*channel.session, request);
     if (command.has_error()) return command.error();
     const auto answer = [this, no_wait](ChannelState& c) -> Done {

@@ -273,6 +273,7 @@ const Route* Publishing::route(ChannelState& channel, const Message& message) {
         return nullptr;
     }
     vhost.route(exchange, message, copies_route_, *command.more_keys);
+    core_.client_work.add_route(copies_route_.passed);
     return &copies_route_;
 }
 

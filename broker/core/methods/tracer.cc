@@ -111,6 +111,7 @@ void Tracer::trace(ChannelState& channel, Bytes key, const amqp::Table& headers,
     VirtualHost& vhost = *channel.session->vhost;
     Route route;
     vhost.route(vhost.find_exchange(kTraceExchange), *message, route);
+    core_.client_work.add_route(route.passed);
     dead_letters_.add_rejected(
         enqueuer_.enqueue(route.queues, MessagePtr(message), Origin::broker));
     std::vector<RemoteNode*> homes;

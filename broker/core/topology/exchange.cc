@@ -33,16 +33,17 @@ bool may_go_downstream(const amqp::Table& arguments, const Message& message) {
     const ByteView headers = amqp::Properties(message.properties()).headers().value_or(ByteView());
     const auto hops = amqp::TableView(headers).find("x-received-from");
     if (!hops || !hops->array()) return true;
+    const auto name = arguments.find("x-downstream-name");
+    const auto vhost = arguments.find("x-downstream-vhost");
     std::int64_t count = 0;
     bool seen = false;
     amqp::ArrayView(*hops->array()).for_each([&](const amqp::FieldValue& hop) {
         ++count;
-        const auto same = [&](ByteView field, ByteView argument) {
+        const auto same = [&](ByteView field, const std::optional<amqp::FieldValue>& ours) {
             const auto theirs = amqp::TableView(hop.table().value_or(ByteView())).find(field);
-            const auto ours = arguments.find(argument);
             return theirs && ours && theirs->raw == ours->raw;
         };
-        seen |= same("cluster-name", "x-downstream-name") && same("vhost", "x-downstream-vhost");
+        seen |= same("cluster-name", name) && same("vhost", vhost);
     });
     const auto hops_max = arguments.find("x-max-hops");
     return !seen && count < (hops_max ? hops_max->integer().value_or(1) : 1);
@@ -121,17 +122,18 @@ std::size_t Exchange::match(
         case ExchangeType::topic:
             match_key(message.routing_key(), out);
             for (const Bytes& key : more_keys) match_key(key, out);
-            break;
+            return 1 + more_keys.size();
         case ExchangeType::federation_upstream:
-            if (!may_go_downstream(arguments, message)) break;
-            [[fallthrough]];
+            if (may_go_downstream(arguments, message))
+                for (const auto& [key, destination] : bindings_) out.push_back(destination);
+            return 1 + HeaderIndex::work_of(message.properties());
         case ExchangeType::fanout:
             for (const auto& [key, destination] : bindings_) out.push_back(destination);
             break;
         case ExchangeType::headers: {
             const ByteView headers =
                 amqp::Properties(message.properties()).headers().value_or(ByteView());
-            return 1 + headers_->match(amqp::TableView(headers), matches_integers_with_floats, out);
+            return 1 + headers_->match(headers, matches_integers_with_floats, out);
         }
         case ExchangeType::random:
         case ExchangeType::modulus_hash:
@@ -139,7 +141,7 @@ std::size_t Exchange::match(
             break;
         case ExchangeType::consistent_hash:
             choose(message, lot, out);
-            return bindings_.size();
+            return bindings_.size() + HeaderIndex::work_of(message.properties());
         case ExchangeType::local_random:
             choose_local(lot, out);
             return bindings_.size();

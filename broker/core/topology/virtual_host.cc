@@ -3,8 +3,21 @@
 #include "broker/core/message/delay.h"
 
 #include <algorithm>
+#include <set>
 
 namespace lvt::broker {
+
+namespace {
+
+std::vector<Bytes> without_repeats(std::span<const Bytes> keys) {
+    std::set<ByteView> seen;
+    std::vector<Bytes> out;
+    for (const Bytes& key : keys)
+        if (seen.insert(key).second) out.push_back(key);
+    return out;
+}
+
+}  // namespace
 
 Exchange* VirtualHost::find_exchange(ByteView name) const {
     const auto found = exchanges_.find(name);
@@ -34,9 +47,16 @@ void VirtualHost::route(
         return;
     }
     destinations_.clear();
+    // A repeated key would add all its bindings again, and each exchange would search the headers.
+    std::vector<Bytes> distinct;
+    if (more_keys.size() > 1) more_keys = distinct = without_repeats(more_keys);
+    std::optional<bool> is_delayed;
     const auto visit = [&](const Exchange& from) {
         if (!from.routes_by_key()) out.cacheable = false;
-        if (from.delay_queue() && delay_of(message) > 0) return add(from.delay_queue());
+        if (from.delay_queue()) {
+            if (!is_delayed) is_delayed = delay_of(message) > 0;
+            if (*is_delayed) return add(from.delay_queue());
+        }
         const std::size_t before = destinations_.size();
         out.passed += from.match(message, more_keys, route_mark_, destinations_);
         if (destinations_.size() != before) return;

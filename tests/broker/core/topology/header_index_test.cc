@@ -25,13 +25,13 @@ protected:
     }
     Numbers match(const amqp::Table& headers, bool integers_match_floats = true) {
         std::vector<Destination> found;
-        compared_ = index_.match(headers.view(), integers_match_floats, found);
+        work_ = index_.match(headers.bytes(), integers_match_floats, found);
         Numbers numbers;
         for (const Destination& one : found)
             numbers.push_back(reinterpret_cast<std::max_align_t*>(one.queue) - targets_.data());
         return numbers;
     }
-    std::size_t compared() const { return compared_; }
+    std::size_t work() const { return work_; }
 
 private:
     static BindingKey key(std::size_t number, const amqp::Table& arguments) {
@@ -41,14 +41,38 @@ private:
     std::vector<std::max_align_t> targets_ = std::vector<std::max_align_t>(1000);
     std::map<BindingKey, Destination> bindings_;
     HeaderIndex index_;
-    std::size_t compared_ = 0;
+    std::size_t work_ = 0;
 };
 
 TEST_F(HeaderIndexTest, ComparesFewBindingsIfOneHeaderTellsThemApart) {
     for (int i = 0; i < 1000; ++i)
         bind(i, amqp::Table().add_string("kind", "order").add_int("shop", i));
     EXPECT_EQ(match(amqp::Table().add_string("kind", "order").add_long("shop", 7)), Numbers{7});
-    EXPECT_LE(compared(), 2u);
+    EXPECT_LE(work(), 12u);
+}
+
+TEST_F(HeaderIndexTest, CountsHeadersAndConditionsAsWork) {
+    constexpr std::size_t count = 2000;
+    amqp::Table headers;
+    for (std::size_t i = 0; i < count; ++i)
+        headers.add_int(ShortView::asserted(fmt::format("h{}", i)), 1);
+    EXPECT_EQ(match(headers), Numbers{});
+    EXPECT_GE(work(), count);
+    std::size_t number = 0;
+    for (const char* const mode : {"all", "any", "all-with-x", "any-with-x"})
+        bind(number++, amqp::Table(headers).add_string("x-match", mode));
+    EXPECT_EQ(match(headers), (Numbers{0, 1, 2, 3}));
+    EXPECT_GE(work(), 5 * count);
+    EXPECT_LE(work(), 10 * count);
+    EXPECT_EQ(match(amqp::Table().add_int("h1999", 1)), (Numbers{1, 3}));
+}
+
+TEST_F(HeaderIndexTest, TheFirstOfRepeatedHeadersCounts) {
+    bind(0, amqp::Table().add_int("n", 0));
+    bind(1, amqp::Table().add_int("n", 1));
+    amqp::Table headers;
+    for (int i = 0; i < 100; ++i) headers.add_int("n", i);
+    EXPECT_EQ(match(headers), Numbers{0});
 }
 
 TEST_F(HeaderIndexTest, FindsNumbersOfAllKindsByValue) {
