@@ -68,13 +68,14 @@ public:
         };
         parts.inspects_backup =
             node_.options.isolated && !node_.member && is_backup(config.data_dir);
-        parts.plan = [&core = *node_.core, &config, watermark = parts.watermark] {
+        parts.plan = [this, &core = *node_.core, &config, watermark = parts.watermark] {
             return plan_links(
                 {core.topology(),
                  advertised_cluster_name(core.topology(), config),
                  core.features(),
                  core.loopback_users(),
-                 watermark()});
+                 watermark(),
+                 identity()});
         };
         parts.is_serving = [this] { return node_.clients.is_accepting(); };
         parts.serve = [this](OwnedFd socket, bool trusted) {
@@ -93,6 +94,32 @@ public:
     void on_change() override { links_->check(); }
 
 private:
+    /// The names of shovels' queues derive from this, so it must stay the same in later versions.
+    /// It uses no definitions, because several brokers may import the same ones.
+    Bytes identity() const {
+        const Config& config = node_.config;
+        const bool has_default_name = std::ranges::any_of(config.settings, [](const Setting& one) {
+            return one.key == "cluster_name" && one.source == "default";
+        });
+        if (!has_default_name && !config.server.cluster_name.empty())
+            return config.server.cluster_name;
+        Bytes name = config.node_name;
+        if (node_.member) {
+            const ClusterStatus status = node_.member->server().status();
+            for (const ClusterStatus::Node& one : status.nodes)
+                if (!one.name.empty()) name = std::min(name, one.name);
+            return name;
+        }
+        // The brokers of one host have the same default name.
+        if (!config.data_dir.empty()) {
+            std::error_code error;
+            return name + '\n' + std::filesystem::absolute(config.data_dir, error).string();
+        }
+        for (const ListenAddress& one : config.listeners)
+            name += fmt::format("\n{}:{}", one.host, one.port);
+        return name;
+    }
+
     void join(ClusterMember& member, LinkSupervisor::Parts& parts) {
         parts.members = [this, &server = member.server()] {
             return link_members(server.status(), server.node().id, node_.clients.is_accepting());

@@ -10,12 +10,24 @@ inline constexpr ShortView kPurposeArgument = "x-internal-purpose";
 inline constexpr ByteView kParkingPurpose = "parking";
 /// Such a queue collects events for a shovel, so reading it needs the same tag as binding it.
 inline constexpr ByteView kEventsPurpose = "events";
-/// A link consumes on this channel, and renews its source's x-expires there while it waits.
+/// A link consumes on this channel, and renews its source's x-expires there while it waits. If it
+/// closes the channel, its unacknowledged messages count as never delivered.
 inline constexpr std::uint16_t kLinkChannel = 1;
 
 inline bool has_purpose(const amqp::Table& queue_arguments, ByteView purpose) {
     const auto found = queue_arguments.find(kPurposeArgument);
     return found && found->string() == purpose;
+}
+
+/// The queue that a shovel declares for its src-exchange has this argument.
+inline constexpr ShortView kShovelNameArgument = "x-shovel-name";
+/// The name of such a queue starts with this, unless the source has chosen it.
+inline constexpr ByteView kShovelQueuePrefix = "shovel.";
+
+/// Such a queue is no definition: its shovel declares it, and no other client reads it.
+inline bool is_shovel_queue(ByteView name, const amqp::Table& arguments) {
+    return (name.starts_with(kShovelQueuePrefix) || name.starts_with("amq.gen-")) &&
+           arguments.find(kShovelNameArgument);
 }
 
 }  // namespace lvt::broker

@@ -1,4 +1,5 @@
 #include "broker/auth/password_hash.h"
+#include "broker/core/api/link_queues.h"
 #include "broker/core/api/nested_json.h"
 #include "broker/core/api/tables.h"
 #include "broker/core/definitions/vhost_protection.h"
@@ -102,6 +103,10 @@ public:
     }
     void operator()(const PutQueue& c) {
         if (is_table_name(c.name)) return;
+        if (is_shovel_queue(c.name, c.arguments)) {
+            of_shovels_.emplace(c.vhost, c.name);
+            return;
+        }
         const auto type = c.arguments.find("x-queue-type");
         const auto word = type ? type->string() : std::nullopt;
         // RabbitMQ's import ignores the field `type`, and would apply the virtual host's default.
@@ -117,7 +122,9 @@ public:
             {"arguments", json_of(arguments)}});
     }
     void operator()(const PutBinding& c) {
-        if (c.to_queue && is_table_name(c.destination)) return;
+        if (c.to_queue &&
+            (is_table_name(c.destination) || of_shovels_.contains({c.vhost, c.destination})))
+            return;
         bindings_.push_back(json::object{
             {"source", json_text(c.source)},
             {"vhost", json_text(c.vhost)},
@@ -172,6 +179,8 @@ private:
         exchanges_, bindings_, global_parameters_;
     /// The virtual hosts whose default queue type is not classic.
     std::set<Bytes> with_other_default_;
+    /// These are the virtual hosts and names of the queues of shovels, which precede their bindings.
+    std::set<std::pair<Bytes, Bytes>> of_shovels_;
 };
 
 }  // namespace

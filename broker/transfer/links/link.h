@@ -93,6 +93,8 @@ struct LinkPlanning {
     const std::set<Bytes>& loopback_users;
     /// This is the memory watermark in bytes, or 0. It limits the number of plans.
     std::uint64_t watermark = 0;
+    /// This tells the broker from others, and stays the same if it starts again without its data.
+    Bytes identity = {};
 };
 
 /// Appends the links of one kind. It runs on the core's thread: at most ten times per second

@@ -8,7 +8,7 @@
 
 namespace lvt::broker {
 
-/// Describes a server-named queue that a link has declared and bound at its source.
+/// Describes a queue that a link has declared and bound at its source.
 struct OwnQueue {
     Bytes name;
     /// This is LinkUri::shown of the last connection that found the queue.

@@ -1,12 +1,14 @@
 #include "broker/transfer/shovel/own_queues.h"
 
 #include "broker/core/api/link_queues.h"
+#include "broker/core/matching/consistent_hash.h"
 #include "broker/core/topology/topology.h"
 #include "broker/transfer/shovel/shovel_properties.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <cctype>
 
 namespace lvt::broker {
 
@@ -15,14 +17,40 @@ namespace {
 constexpr std::int64_t kOwnQueueExpiryMs = std::int64_t{7} * 24 * 3600 * 1000;
 /// A shovel remembers its queues at this many sources.
 constexpr std::size_t kOwnQueuesMax = 16;
+/// The name must be short enough to appear whole in the source's errors.
+constexpr std::size_t kShownNameMax = 48;
+
+/// A queue whose node is down gives 404 too, with another text.
+bool is_missing_queue(const EndpointError& error) {
+    return error.text.find("no queue") != std::string::npos;
+}
 
 }  // namespace
+
+/// The result must stay the same in later versions. It depends on the binding, because a broker
+/// without data could not remove an earlier one.
+Bytes own_queue_name(const Bytes& broker, const LinkId& shovel, const ShovelEnd& end) {
+    // A client could declare a queue with a known name first, and read the events without the tag.
+    if (!end.exchange || end.exchange == kEventExchange) return {};
+    Bytes identity;
+    for (const Bytes& part :
+         {broker, shovel.vhost, shovel.name, *end.exchange, end.exchange_key.value_or("")})
+        identity += fmt::format("{}:{}", part.size(), part);
+    Bytes shown = shovel.name.substr(0, kShownNameMax);
+    const auto is_unusual = [](unsigned char c) {
+        return c >= 0x80 || (!std::isalnum(c) && c != '-');
+    };
+    std::ranges::replace_if(shown, is_unusual, '_');
+    return fmt::format("{}{}.{:016x}", kShovelQueuePrefix, shown, hash_of(identity));
+}
 
 void OwnQueues::prepare(AmqpEndpoint& source, const LinkUri& uri, Ready ready) {
     source_ = &source;
     uri_ = uri.shown;
     ready_ = std::move(ready);
     queue_ = {};
+    // Queues at several sources may have one name, so those that were found here come first.
+    std::ranges::stable_partition(queues(), [&](const OwnQueue& one) { return one.uri == uri_; });
     find(0);
 }
 
@@ -31,11 +59,12 @@ void OwnQueues::forget_source() {
     awaits_storing_ = false;
     rebind_at_.reset();
     rebind_error_.clear();
+    is_shared_ = false;
 }
 
 /// Every name is tried, because different URIs may lead to one broker.
 void OwnQueues::find(std::size_t index) {
-    if (index == queues().size()) return end_.exchange ? declare(false) : ready_({});
+    if (index == queues().size()) return end_.exchange ? find_by_name() : ready_({});
     const amqp::QueueDeclare passive{.queue = queues()[index].name, .passive = true};
     source_->call(kSetupChannel, passive, [this, index](const AmqpEndpoint::Reply& reply) {
         const auto at = queues().begin() + static_cast<std::ptrdiff_t>(index);
@@ -51,8 +80,7 @@ void OwnQueues::find(std::size_t index) {
             std::rotate(queues().begin(), at, at + 1);
             return use(std::get<amqp::QueueDeclareOk>(*reply));
         }
-        // A queue whose node is down gives 404 too, with another text.
-        const bool is_missing = reply.error().text.find("no queue") != std::string::npos;
+        const bool is_missing = is_missing_queue(reply.error());
         const bool was_here = at->uri == uri_;
         if (!end_.exchange && !is_missing) return find(index + 1);
         if (!is_missing && (was_here || reply.error().code != 403))
@@ -64,32 +92,82 @@ void OwnQueues::find(std::size_t index) {
     });
 }
 
-/// src-queue-args and the source's default queue type apply, unless the source rejects them.
-void OwnQueues::declare(bool as_classic) {
-    amqp::Table defaults;
-    defaults.add_long("x-expires", kOwnQueueExpiryMs)
-        .add_string("x-shovel-name", context_.status.id.name);
-    if (as_classic) defaults.add_string("x-queue-type", "classic");
-    amqp::QueueDeclare method{
-        .durable = true,
-        .arguments = as_classic ? defaults : merge_headers(defaults.view(), end_.queue_arguments)};
-    if (end_.exchange == kEventExchange)
-        method.arguments = merge_headers(
-            method.arguments.view(), amqp::Table().add_string(kPurposeArgument, kEventsPurpose));
-    source_->call(kSetupChannel, method, [this, as_classic](const AmqpEndpoint::Reply& reply) {
-        if (reply.has_error() && reply.error().code == 406 && !as_classic) {
-            if (!end_.queue_arguments.empty())
-                context_.warn("src-queue-args are left out: " + reply.error().text);
-            return declare(true);
-        }
-        if (reply.has_error()) return failed_(reply.error().text);
-        const auto& queue = std::get<amqp::QueueDeclareOk>(*reply);
-        if (queues().size() >= kOwnQueuesMax) queues().pop_back();
-        queues().insert(
-            queues().begin(), {queue.queue, uri_, *end_.exchange, end_.exchange_key.value_or("")});
-        context_.store_progress();
-        use(queue);
+/// An existing queue is used whatever its arguments are.
+void OwnQueues::find_by_name() {
+    if (name_.empty()) return declare({}, true);
+    const amqp::QueueDeclare passive{.queue = name_, .passive = true};
+    source_->call(kSetupChannel, passive, [this](const AmqpEndpoint::Reply& reply) {
+        if (reply.has_value()) return remember(std::get<amqp::QueueDeclareOk>(*reply));
+        if (is_missing_queue(reply.error())) return declare(name_, true);
+        is_forbidden(reply.error()) ? use_server_name(reply.error()) : failed_(reply.error().text);
     });
+}
+
+/// src-queue-args apply, unless the source rejects them. The source's default queue type does not,
+/// because it may be a stream, which the shovel would read from its end.
+void OwnQueues::declare(const Bytes& name, bool with_arguments) {
+    amqp::QueueDeclare method{.queue = name, .durable = true};
+    method.arguments.add_long("x-expires", kOwnQueueExpiryMs).add_string("x-queue-type", "classic");
+    amqp::Table fixed;
+    fixed.add_string(kShovelNameArgument, context_.status.id.name);
+    if (end_.exchange == kEventExchange) fixed.add_string(kPurposeArgument, kEventsPurpose);
+    if (with_arguments)
+        method.arguments = merge_headers(method.arguments.view(), end_.queue_arguments);
+    method.arguments = merge_headers(method.arguments.view(), fixed);
+    const auto leave_out_arguments = [this, name](const std::string& reason) {
+        context_.warn("src-queue-args are left out: " + reason);
+        declare(name, false);
+    };
+    if (method.arguments.find("x-queue-type").value_or(amqp::FieldValue{}).string() == "stream")
+        return leave_out_arguments("the shovel's queue cannot be a stream");
+    const bool may_retry = with_arguments && !end_.queue_arguments.empty();
+    const auto on_reply = [this, is_named = !name.empty(), may_retry, leave_out_arguments](
+                              const AmqpEndpoint::Reply& reply) {
+        if (reply.has_value()) {
+            const auto& queue = std::get<amqp::QueueDeclareOk>(*reply);
+            const bool is_new = queue.message_count == 0 && queue.consumer_count == 0;
+            return is_named && is_new ? check_permissions(queue) : remember(queue);
+        }
+        if (reply.error().code == 406 && may_retry) return leave_out_arguments(reply.error().text);
+        if (is_named && is_forbidden(reply.error())) return use_server_name(reply.error());
+        failed_(reply.error().text);
+    };
+    source_->call(kSetupChannel, method, on_reply);
+}
+
+/// A user who may declare the queue need not be allowed to bind and read it. The queue is empty and
+/// has no binding yet, so these methods change nothing.
+void OwnQueues::check_permissions(const amqp::QueueDeclareOk& queue) {
+    const amqp::QueueUnbind unbind{
+        .queue = name_, .exchange = binding().exchange, .routing_key = binding().routing_key};
+    const auto on_checked = [this, queue](const EndpointError* error) {
+        if (!error || !is_forbidden(*error)) return remember(queue);
+        const amqp::QueueDelete deletion{.queue = name_, .if_empty = true};
+        source_->call(kSetupChannel, deletion, [this, cause = *error](const auto&) {
+            use_server_name(cause);
+        });
+    };
+    source_->call_all(kSetupChannel, {amqp::BasicGet{.queue = name_}, unbind}, on_checked);
+}
+
+bool OwnQueues::is_forbidden(const EndpointError& error) const {
+    return error.code == 403 && error.text.find(name_) != std::string::npos;
+}
+
+void OwnQueues::use_server_name(const EndpointError& error) {
+    context_.warn(
+        "the source names the shovel's queue, which this broker cannot find again if it loses its "
+        "data: " +
+        error.text);
+    declare({}, true);
+}
+
+void OwnQueues::remember(const amqp::QueueDeclareOk& queue) {
+    if (queues().size() >= kOwnQueuesMax) queues().pop_back();
+    queues().insert(
+        queues().begin(), {queue.queue, uri_, binding().exchange, binding().routing_key});
+    context_.store_progress();
+    use(queue);
 }
 
 void OwnQueues::use(const amqp::QueueDeclareOk& queue) {
@@ -137,6 +215,11 @@ void OwnQueues::bind_again() {
         if (!source_) return;
         rebind_error_ = reply.has_error() ? reply.error().text : "";
         rebind_at_ = context_.endpoints.clock.now().monotonic + rebind_delay_;
+        const amqp::QueueDeclare passive{.queue = queue_.queue, .passive = true};
+        source_->call(kSetupChannel, passive, [this](const AmqpEndpoint::Reply& counted) {
+            is_shared_ =
+                counted.has_value() && std::get<amqp::QueueDeclareOk>(*counted).consumer_count > 1;
+        });
     });
 }
 
@@ -155,6 +238,11 @@ void OwnQueues::unbind_old() {
 
 std::string OwnQueues::warning() const {
     if (!rebind_error_.empty()) return "its queue cannot be bound: " + rebind_error_;
+    if (is_shared_)
+        return fmt::format(
+            "its queue '{}' has a second consumer, which takes a part of the messages; each broker "
+            "needs its own cluster_name",
+            queue_.queue);
     const std::size_t first_unread = end_.exchange ? 1 : 0;
     if (queues().size() <= first_unread) return {};
     const OwnQueue& unread = queues()[first_unread];

@@ -1,13 +1,18 @@
 // OwnQueues manages the queue in which a shovel collects the messages of its src-exchange.
 //
-// The source names the queue, so its user needs the permissions of an exclusive queue and no
-// others. The name is stored before the queue is bound, so that no crash strands a message.
+// The name derives from the broker and the shovel, so a broker that has lost its data finds the queue
+// again. If the source's user may not use that name, the source chooses one. A stored name comes
+// first, and each name is stored before its queue is bound, so that no crash strands a message.
 #pragma once
 
 #include "broker/transfer/links/link.h"
 #include "broker/transfer/shovel/shovel_settings.h"
 
 namespace lvt::broker {
+
+/// Returns the name for a new queue, or an empty string if the source must choose it. `broker` is
+/// LinkPlanning::identity.
+[[nodiscard]] Bytes own_queue_name(const Bytes& broker, const LinkId& shovel, const ShovelEnd& end);
 
 /// Only the links' thread may use it.
 class OwnQueues {
@@ -16,9 +21,15 @@ public:
     using Ready = std::function<void(const amqp::QueueDeclareOk&)>;
     using Failed = std::function<void(const std::string&)>;
 
-    /// `end` must outlive it.
-    OwnQueues(LinkContext& context, const ShovelEnd& end, Milliseconds rebind_delay, Failed failed)
-        : context_(context), end_(end), rebind_delay_(rebind_delay), failed_(std::move(failed)) {}
+    /// `end` must outlive it. `name` is own_queue_name().
+    OwnQueues(
+        LinkContext& context, const ShovelEnd& end, Bytes name, Milliseconds rebind_delay,
+        Failed failed)
+        : context_(context),
+          end_(end),
+          name_(std::move(name)),
+          rebind_delay_(rebind_delay),
+          failed_(std::move(failed)) {}
 
     /// Finds or declares the queue at this source, and gives it the binding of `end`. If `end` has
     /// no exchange, it only removes the binding of a queue that an earlier parameter has left.
@@ -26,7 +37,7 @@ public:
     void forget_source();
     /// Continues prepare() once the name is stored, and repeats the binding.
     void refresh();
-    /// Describes a failed binding, or a queue that the shovel has but does not read, if any.
+    /// Describes a failed binding, a second reader, or a queue that is not read, if any.
     std::string warning() const;
     /// Deletes the queues that are reachable with the present URIs. The others expire.
     void delete_all(const Bytes& connection_name, const std::function<void()>& done);
@@ -34,7 +45,12 @@ public:
 private:
     std::vector<OwnQueue>& queues() const { return context_.progress.queues; }
     void find(std::size_t index);
-    void declare(bool as_classic);
+    void find_by_name();
+    void declare(const Bytes& name, bool with_arguments);
+    void check_permissions(const amqp::QueueDeclareOk& queue);
+    bool is_forbidden(const EndpointError& error) const;
+    void use_server_name(const EndpointError& error);
+    void remember(const amqp::QueueDeclareOk& queue);
     void use(const amqp::QueueDeclareOk& queue);
     amqp::QueueBind binding() const;
     void bind();
@@ -44,6 +60,7 @@ private:
 
     LinkContext& context_;
     const ShovelEnd& end_;
+    const Bytes name_;
     const Milliseconds rebind_delay_;
     const Failed failed_;
     AmqpEndpoint* source_ = nullptr;
@@ -55,6 +72,7 @@ private:
     /// It is set while the queue is bound and no reply is awaited.
     std::optional<Milliseconds> rebind_at_;
     std::string rebind_error_;
+    bool is_shared_ = false;
     std::vector<std::unique_ptr<AmqpEndpoint>> deleting_;
 };
 

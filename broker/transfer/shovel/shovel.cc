@@ -59,7 +59,8 @@ public:
           remembers_queues_(remembers_queues),
           details_(context.status.details),
           consumer_arguments_(settings_.consumer_arguments),
-          own_queues_(context, settings_.source, rebind_delay(), source_failure()),
+          own_queues_(
+              context, settings_.source, settings_.own_queue, rebind_delay(), source_failure()),
           exclusive_queue_(settings_.source, own_queues_, source_failure()) {
         if (ends_at_last_offset()) filter_ = StreamFilter::take_from(consumer_arguments_);
         parking_.emplace(
@@ -394,6 +395,7 @@ void plan_shovels(const LinkPlanning& planning, std::vector<LinkPlan>& plans) {
         reader.url.virtual_host = parameter.vhost;
         reader.shown = "amqp://";
         prepare_uris(planning, plan.parameters, {&reader, 1}, plan);
+        settings.own_queue = own_queue_name(planning.identity, plan.id, settings.source);
         plan.details = shovel_details(settings);
         // A node of version 0.3.0 would forget the name of the shovel's queue.
         const bool remembers = planning.topology.supports(FeatureLevel::v0_4);

@@ -36,6 +36,8 @@ struct ShovelSettings {
     Undeliverable undeliverable = Undeliverable::park;
     /// The planner sets this local URI, through which parked messages are read.
     LinkUri parking_reader;
+    /// The planner sets this name of the queue for src-exchange (see own_queue_name()).
+    Bytes own_queue;
     /// The other members mean nothing if this has a fault, or is unsupported.
     ParameterCheck check;
 };

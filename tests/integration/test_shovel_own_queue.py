@@ -1,0 +1,109 @@
+"""A shovel from an exchange finds its queue again, and shares it with no other shovel."""
+
+import shutil
+import tempfile
+import unittest
+
+import released
+from leveret_broker import LEVERET, main, needs_own_broker
+from link_peers import PERSISTENT, Leveret, bodies, eventually, numbers, receive
+
+
+def define(edge, source_uri, name="s", **keys):
+    edge.set("shovel", name, {"src-uri": source_uri, "src-exchange": "amq.fanout",
+                              "dest-uri": "amqp://", "dest-queue": "q", "reconnect-delay": 0.1,
+                              **keys})
+    return own_queue(edge, name)
+
+
+def own_queue(edge, name="s"):
+    return eventually(lambda: [row["own_queue"] for row in edge.do("GET", "/shovels")
+                               if row["name"] == name and row["state"] == "running"])[0]
+
+
+def broadcast(central, count):
+    channel = central.channel()
+    for body in numbers(count):
+        channel.basic_publish("amq.fanout", "", body, PERSISTENT)
+
+
+def queues(peer):
+    return [row["name"] for row in peer.do("GET", "/queues")]
+
+
+@needs_own_broker
+class OwnQueueName(unittest.TestCase):
+    def unnamed(self):
+        edge = Leveret(self, "unnamed")
+        edge.broker.stop()
+        edge.broker.settings = [one for one in edge.broker.settings if "cluster_name" not in one]
+        edge.start()
+        return edge
+
+    def test_a_broker_without_its_data_finds_the_queue_again(self):
+        central = Leveret(self, "central")
+        for edge in (Leveret(self, "edge"), self.unnamed()):
+            first = define(edge, central.uri)
+            edge.broker.stop()
+            shutil.rmtree(edge.broker.data_dir)
+            broadcast(central, 3)
+            edge.start()
+            self.assertEqual(first, define(edge, central.uri))
+            self.assertEqual(numbers(3), bodies(receive(edge.channel(), 3)))
+            self.assertEqual([first], queues(central))
+            edge.do("DELETE", "/parameters/shovel/%2F/s")
+            eventually(lambda: not queues(central))
+
+    def test_different_brokers_and_shovels_have_different_queues(self):
+        central = Leveret(self, "central")
+        edges = [central, Leveret(self, "edge"), self.unnamed(), self.unnamed()]
+        names = {define(edge, central.uri, name) for edge in edges for name in ("a b", "a_b")}
+        self.assertEqual(8, len(names))
+
+    def test_brokers_with_one_cluster_name_warn(self):
+        central, one, other = (Leveret(self, name) for name in ("central", "edge", "edge"))
+        self.assertEqual(define(one, central.uri), define(other, central.uri))
+        eventually(lambda: "second consumer" in other.do("GET", "/shovels")[0].get("warning", ""))
+
+    def test_the_source_names_the_queue_if_a_permission_is_missing(self):
+        central, edge = Leveret(self, "central"), Leveret(self, "edge")
+        rights = ("configure", "write", "read")
+        for user in rights:
+            central.do("PUT", f"/users/{user}", {"password": "pw", "tags": ""})
+            central.do("PUT", f"/permissions/%2F/{user}", {
+                **dict.fromkeys(rights, ".*"), user: r"^amq\."})
+            define(edge, f"amqp://{user}:pw@127.0.0.1:{central.port}", user)
+        self.assertEqual(["amq.gen-"] * 3, [name[:8] for name in queues(central)])
+
+    def test_the_queue_is_neither_exported_nor_imported(self):
+        peer = Leveret(self, "one")
+        own = define(peer, "amqp://")
+        peer.channel().queue_bind("q", "amq.direct", "kept")
+        for path in ("/definitions", "/definitions/%2F"):
+            exported = peer.do("GET", path)
+            self.assertEqual(["q"], [row["name"] for row in exported["queues"]])
+            self.assertEqual(["q"], [row["destination"] for row in exported["bindings"]])
+        peer.do("POST", "/definitions", {
+            "queues": [{"vhost": "/", "name": "amq.gen-old", "arguments": {"x-shovel-name": "s"}}],
+            "bindings": [{"vhost": "/", "source": "amq.fanout", "destination": "amq.gen-old"}]})
+        self.assertEqual(["q", own], queues(peer))
+
+    def test_a_queue_that_version_0_4_0_named_is_adopted(self):
+        directory = self.enterContext(tempfile.TemporaryDirectory())
+        old = released.Release("8725843").binary(directory)
+        if not old:
+            self.skipTest("version 0.4.0 does not run here")
+        central, edge = Leveret(self, "central"), Leveret(self, "edge", binary=old)
+        own = define(edge, central.uri)
+        edge.broker.stop()
+        broadcast(central, 3)
+        edge.broker.binary = LEVERET
+        edge.start()
+        self.assertEqual(own, own_queue(edge))
+        self.assertEqual(numbers(3), bodies(receive(edge.channel(), 3)))
+        self.assertEqual([own], queues(central))
+        self.assertEqual([], central.do("GET", "/definitions")["queues"])
+
+
+if __name__ == "__main__":
+    main()
