@@ -8,7 +8,9 @@ leveret_library(leveret_transfer
         amqp/endpoint.cc
         amqp/link_login.cc
         amqp/link_uri.cc
+        amqp/spill_file.cc
         amqp/transfer.cc
+        amqp/transfer_memory.cc
     COLD_SOURCES
         federation/exchange_link.cc
         federation/federation.cc

@@ -1,6 +1,7 @@
-"""Links take turns with large messages, and leave those that never fit at their source."""
+"""Links take turns with large messages, and keep none in memory while they wait."""
 
 import re
+import signal
 import time
 import unittest
 from pathlib import Path
@@ -17,9 +18,19 @@ def peak_bytes(peer):
     return int(re.search(r"VmHWM:\s*(\d+)", status)[1]) * 1024
 
 
-def shovel(peer, name, source, queue, destination):
-    peer.set("shovel", name, {"src-uri": source, "src-queue": queue, "dest-uri": destination,
-                              "dest-queue": "q", "reconnect-delay": 0.1})
+def large(name, megabytes):
+    return (name.encode() + bytes(range(250))) * (megabytes * MB // 250)
+
+
+def shovel(peer, name, source, queue, destination, **keys):
+    peer.set("shovel", name, {
+        "src-uri": source, "src-queue": queue, "dest-uri": destination, "dest-queue": "q",
+        "reconnect-delay": 0.1, **{key.replace("_", "-"): value for key, value in keys.items()}})
+
+
+def await_blocked(peer, count):
+    eventually(lambda: peer.do("GET", "/shovels"),
+               lambda rows: sum("is nacked" in row.get("reason", "") for row in rows) == count)
 
 
 def await_forwarded(peer, count):
@@ -63,23 +74,73 @@ class Memory(unittest.TestCase):
         await_forwarded(peer, 20)
         self.assertLess(peak_bytes(peer) - before, 130 * MB)
 
-    def test_a_queue_does_not_expire_while_its_link_waits_for_a_turn(self):
+    def test_waiting_links_give_local_messages_back_and_let_the_emptying_one_pass(self):
         peer = Leveret(self, "one", WATERMARK)
+        peer.ctl("set_vm_memory_high_watermark", "absolute", "2GB")
         channel = peer.channel()
         channel.queue_declare("q", durable=True, arguments={
+            "x-max-length": 1, "x-overflow": "reject-publish"})
+        channel.queue_declare("archive", durable=True)
+        names = ["a", "b", "c", "d"]
+        for name in names:
+            channel.queue_declare(name, durable=True, arguments={
+                "x-queue-type": "quorum", "x-delivery-limit": 0})
+            for number in range(2):
+                channel.basic_publish("", name, large(f"{name}{number}", 7), PERSISTENT)
+        peer.broker.stop()
+        peer.start()
+        for name in names:
+            shovel(peer, name, "amqp://", name, "amqp://", dest_add_timestamp_header=True)
+        await_blocked(peer, len(names))
+        shovel(peer, "empty", "amqp://", "q", "amqp://", dest_queue="archive")
+        await_forwarded(peer, 16)
+        channel = peer.channel()
+        arrived = [channel.basic_get("archive", auto_ack=True)[2] for _ in range(8)]
+        for name in names:
+            self.assertTrue([large(f"{name}{number}", 7) for number in range(2)] == [
+                body for body in arrived if body.startswith(name.encode())])
+        self.assertEqual({0}, {depth(channel, name) for name in (*names, "q", "archive")})
+
+    def test_links_with_a_silent_destination_hold_no_memory(self):
+        near, far = Leveret(self, "near", WATERMARK), Leveret(self, "far")
+        silent = Leveret(self, "silent")
+        channel = far.channel()
+        names = [f"in{number}" for number in range(6)]
+        for name in names:
+            channel.queue_declare(name, durable=True, arguments={
+                "x-queue-type": "quorum", "x-delivery-limit": 0})
+            shovel(near, name, far.uri, name, silent.uri + "?heartbeat=0")
+        eventually(lambda: {row["state"] for row in near.do("GET", "/shovels")} == {"running"})
+        silent.broker.process.send_signal(signal.SIGSTOP)
+        self.addCleanup(silent.broker.process.send_signal, signal.SIGCONT)
+        for name in names:
+            channel.basic_publish("", name, large(name, 12), PERSISTENT)
+        eventually(lambda: [row["pending"] for row in near.do("GET", "/shovels")] == [1] * 6)
+        channel.queue_declare("healthy", durable=True)
+        channel.basic_publish("", "healthy", large("healthy", 12))
+        shovel(near, "healthy", far.uri, "healthy", far.uri)
+        await_forwarded(near, 1)
+        silent.broker.process.send_signal(signal.SIGCONT)
+        await_forwarded(near, 7)
+        there = silent.channel()
+        self.assertEqual(6, depth(there))
+        self.assertTrue([large(name, 12) for name in names] == sorted(bodies(receive(there, 6))))
+
+    def test_a_queue_does_not_expire_after_its_link_has_given_messages_back(self):
+        peer, far = Leveret(self, "one", WATERMARK), Leveret(self, "far")
+        far.channel().queue_declare("q", durable=True, arguments={
             "x-max-length": 0, "x-overflow": "reject-publish"})
+        channel = peer.channel()
         for name in "ab":
             channel.queue_declare(name, durable=True)
             channel.basic_publish("", name, bytes(8 * MB))
-            shovel(peer, name, "amqp://", name, "amqp://")
-        eventually(lambda: [row["pending"] for row in peer.do("GET", "/shovels")] == [1, 1])
-        channel.queue_declare("in", durable=True)
-        channel.basic_publish("", "in", bytes(20_000))
-        shovel(peer, "s", "amqp://", "in", "amqp://")
-        eventually(lambda: len(peer.do("GET", "/connections")) == 7)
-        peer.do("PUT", "/policies/%2F/p", {"pattern": "^in$", "definition": {"expires": 3000}})
+            shovel(peer, name, "amqp://", name, far.uri)
+        await_blocked(peer, 2)
+        far.broker.stop()
+        eventually(lambda: depth(channel, "a") + depth(channel, "b") > 0)
+        peer.do("PUT", "/policies/%2F/p", {"pattern": "^[ab]$", "definition": {"expires": 3000}})
         time.sleep(4)
-        self.assertEqual(1, depth(channel, "in"))
+        self.assertEqual([1, 1], [row["messages"] for row in peer.do("GET", "/queues")])
 
     def test_federation_links_that_do_not_fit_wait_and_say_so(self):
         peer = Leveret(self, "one", "vm_memory_high_watermark.absolute=16MiB")
@@ -128,7 +189,7 @@ class Memory(unittest.TestCase):
         channel.queue_declare("in", durable=True, arguments={
             "x-queue-type": "quorum", "x-delivery-limit": 2})
 
-        def await_blocked():
+        def await_too_large():
             row, = eventually(lambda: near.do("GET", "/shovels"),
                               lambda rows: rows[0]["blocked_status"] == "blocked")
             self.assertIn("30000000 bytes is too large", row["reason"])
@@ -136,13 +197,13 @@ class Memory(unittest.TestCase):
         for body in (b"before", bytes(30 * MB), b"after"):
             channel.basic_publish("", "in", body, PERSISTENT)
         shovel(near, "s", far.uri, "in", "amqp://")
-        await_blocked()
+        await_too_large()
         await_forwarded(near, 1)
         eventually(lambda: depth(channel, "in") == 2)
         self.assertEqual(30 * MB, len(channel.basic_get("in", auto_ack=True)[2]))
         await_forwarded(near, 2)
         channel.basic_publish("", "in", bytes(30 * MB), PERSISTENT)
-        await_blocked()
+        await_too_large()
         near.ctl("set_vm_memory_high_watermark", "absolute", "400MB")
         self.assertEqual([6, 5, 30 * MB], list(map(len, bodies(receive(near.channel(), 3)))))
 

@@ -82,6 +82,9 @@ public:
             node_.clients.serve_amqp(std::move(socket), ++last_port_, trusted);
         };
         parts.on_fatal = node_.fail;
+        std::error_code error;
+        parts.spill_directory =
+            config.data_dir.empty() ? std::filesystem::temp_directory_path(error) : config.data_dir;
         if (node_.member) join(*node_.member, parts);
         links_ = std::make_unique<LinkSupervisor>(std::move(parts));
         node_.parts.add(*links_);

@@ -1,5 +1,6 @@
 #include "broker/core/methods/session_methods.h"
 
+#include "broker/core/api/link_queues.h"
 #include "broker/core/context/access_waits.h"
 #include "broker/core/context/client_limits.h"
 #include "broker/core/context/session_events.h"
@@ -111,6 +112,9 @@ void SessionMethods::perform(LaneIndex lane, CloseChannel& command) {
         return;
     }
     if (sessions_.deferred(*channel, command)) return;
+    // A link that closes this channel gives its messages back, and they count as never delivered.
+    if (channel->session->mechanism == kDirectMechanism && channel->id.value() == kLinkChannel)
+        for (SlotProgress& slot : command.progress) slot.encoded = 0;
     if (!sessions_.is_draining() && !requeue_.return_most(*channel, command.progress))
         return (void)sessions_.yield(*channel, command);
     tear_down(*channel, command.progress);

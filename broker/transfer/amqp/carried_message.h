@@ -1,4 +1,4 @@
-// Functions that identify and compare the messages of a transfer.
+// Functions that identify, compare and spill the messages of a transfer.
 #pragma once
 
 #include "broker/transfer/amqp/endpoint.h"
@@ -16,6 +16,12 @@ inline constexpr ByteView kOffsetKey = "x-stream-offset";
 [[nodiscard]] std::uint32_t checksum_of(const CarriedMessage& message);
 /// Returns a hash that is equal for all deliveries of a message. It must not be stored.
 [[nodiscard]] std::size_t delivery_hash_of(const CarriedMessage& message);
+/// Either message may be spilled.
+[[nodiscard]] bool have_same_body(const CarriedMessage& left, const CarriedMessage& right);
+/// Frees the body's memory. Returns false if the body could not be written.
+bool spill_body(CarriedMessage& message, SpillFile& file);
+/// Undoes spill_body(), and keeps the copy on disk. Returns false if that cannot be read.
+[[nodiscard]] bool load_body(CarriedMessage& message);
 [[nodiscard]] amqp::Table without_field(amqp::TableView table, ByteView name);
 
 // These two take the arguments of a consumer.

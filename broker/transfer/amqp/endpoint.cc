@@ -211,7 +211,7 @@ private:
     void on_tick() {
         const auto self = shared_from_this();
         const Milliseconds time = now();
-        free_idle_output();
+        free_output();
         if (is_paused()) received_at_ = waiting_since_ = time;
         const Milliseconds timeout =
             phase_ == Phase::opening ? Milliseconds(uri_.url.connection_timeout_ms) : kReplyTimeout;
@@ -483,6 +483,8 @@ void AmqpEndpoint::pause_reading(bool paused) { connection_->pause(paused); }
 void AmqpEndpoint::continue_body(bool keep) { connection_->continue_body(keep); }
 
 std::size_t AmqpEndpoint::unsent_bytes() const { return connection_->unsent_bytes(); }
+
+std::size_t AmqpEndpoint::output_memory() const { return connection_->output_memory(); }
 
 std::uint16_t AmqpEndpoint::channel_max() const { return connection_->channel_max; }
 

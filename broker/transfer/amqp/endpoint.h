@@ -33,6 +33,11 @@ struct CarriedMessage {
     std::optional<Bytes> original_exchange = {};
     std::optional<Bytes> original_routing_key = {};
     std::optional<Bytes> original_properties = {};
+    /// This is a copy of the body on disk, or null. While the message is spilled, `body` is empty.
+    std::shared_ptr<const SpilledBytes> body_on_disk = nullptr;
+
+    bool is_spilled() const { return body_on_disk && body.empty(); }
+    std::uint64_t body_size() const { return body_on_disk ? body_on_disk->size : body.size(); }
 };
 
 /// Receives what a broker sends on a channel without being asked. Each member may be empty.
@@ -88,6 +93,7 @@ public:
     void call_all(std::uint16_t channel, std::vector<amqp::Method> methods, Done done);
     /// Sends a method that has no reply.
     void send(std::uint16_t channel, const amqp::Method& method);
+    /// The message must not be spilled.
     void publish(std::uint16_t channel, const CarriedMessage& message, bool mandatory);
     /// Replaces the channel's events. They are also cleared when the channel closes.
     void listen(std::uint16_t channel, ChannelEvents events);
@@ -100,6 +106,8 @@ public:
     void continue_body(bool keep);
     /// Returns the bytes that wait for the socket.
     std::size_t unsent_bytes() const;
+    /// Returns those of them that are in memory. Output that waits for long goes to disk.
+    std::size_t output_memory() const;
     /// These two return the negotiated limits. A channel_max of 0 is no limit.
     std::uint16_t channel_max() const;
     std::uint32_t frame_max() const;

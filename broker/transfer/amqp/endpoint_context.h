@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/net/io/name_resolver.h"
+#include "broker/transfer/amqp/spill_file.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/owned_fd.h"
 
@@ -22,7 +23,7 @@ struct EndpointContext {
     std::function<Result<OwnedFd>(bool trusted)> connect_local;
     /// Above this, a transfer that holds a message reads no more (see BodyReservation).
     std::uint64_t held_bytes_max = ~std::uint64_t{0};
-    /// Counts held messages, reserved bodies, and the output of all connections.
+    /// Counts held messages, reserved bodies, and the output of all connections, unless spilled.
     std::uint64_t held_bytes = 0;
     /// A larger body is never read.
     std::uint64_t body_bytes_max = ~std::uint64_t{0};
@@ -30,6 +31,7 @@ struct EndpointContext {
     std::deque<std::weak_ptr<std::function<void()>>> waiting_readers;
     std::uint64_t turn_bytes = 0;
     bool wakes_readers = false;
+    SpillPlace spill_place;
     /// The first host name creates it, because it has a thread.
     std::unique_ptr<NameResolver> resolver;
     /// Each link keeps a function here, under its address, that shortens its reconnect delays. Only

@@ -23,6 +23,8 @@ constexpr std::size_t kClientReadBytes = 128 * 1024;
 /// Reads are smaller while memory is short, because each transfer may keep what one read brings.
 constexpr std::size_t kSparingReadBytes = 16 * 1024;
 constexpr std::size_t kOutputPartBytes = 512 * 1024;
+constexpr std::size_t kSpilledOutputMin = 16 * 1024;
+constexpr int kCallsBeforeSpill = 2;
 
 bool would_block() { return errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR; }
 
@@ -145,13 +147,42 @@ Bytes& OutboundSocket::output() {
 
 void OutboundSocket::split_output() {
     if (output_.size() < kOutputPartBytes) return;
-    earlier_bytes_ += output_.size();
-    earlier_.emplace_back().swap(output_);
+    end_part();
     count_output();
 }
 
+void OutboundSocket::end_part() {
+    earlier_bytes_ += output_.size();
+    earlier_.emplace_back().bytes.swap(output_);
+}
+
+void OutboundSocket::free_output() {
+    if (output_.empty()) output_.shrink_to_fit();
+    stalled_calls_ = output_memory() < kSpilledOutputMin ? 0 : stalled_calls_ + 1;
+    if (stalled_calls_ <= kCallsBeforeSpill) return;
+    stalled_calls_ = 0;
+    if (!output_.empty()) end_part();
+    for (Part& part : earlier_) {
+        if (part.bytes.empty()) continue;
+        if (!part.on_disk) part.on_disk = spill_file_.write(part.bytes);
+        if (!part.on_disk) break;
+        spilled_bytes_ += part.bytes.size();
+        Bytes().swap(part.bytes);
+    }
+    count_output();
+}
+
+bool OutboundSocket::load_first_part() {
+    if (earlier_.empty() || !earlier_.front().bytes.empty()) return true;
+    std::optional<Bytes> bytes = earlier_.front().on_disk->read();
+    if (!bytes) return false;
+    spilled_bytes_ -= bytes->size();
+    earlier_.front().bytes = std::move(*bytes);
+    return true;
+}
+
 void OutboundSocket::count_output() {
-    const std::size_t bytes = phase_ == Phase::closed ? 0 : unsent_bytes();
+    const std::size_t bytes = phase_ == Phase::closed ? 0 : output_memory();
     context_.held_bytes += bytes - std::exchange(counted_bytes_, bytes);
 }
 
@@ -159,7 +190,9 @@ void OutboundSocket::flush() {
     if (phase_ != Phase::open) return;
     flush_pending_ = false;
     if (unsent_bytes() == 0) return;
-    const ByteView rest = ByteView(earlier_.empty() ? output_ : earlier_.front()).substr(sent_);
+    if (!load_first_part()) return break_later("the output that waited on disk cannot be read");
+    const ByteView rest =
+        ByteView(earlier_.empty() ? output_ : earlier_.front().bytes).substr(sent_);
     const ssize_t size =
         tls_ ? tls_->send(rest) : ::send(socket_->fd(), rest.data(), rest.size(), MSG_NOSIGNAL);
     if (size < 0 && !would_block()) {
@@ -171,8 +204,12 @@ void OutboundSocket::flush() {
     }
     sent_ += static_cast<std::size_t>(std::max<ssize_t>(size, 0));
     if (earlier_.empty()) {
-        if (sent_ >= unsent_bytes()) output_.erase(0, std::exchange(sent_, 0));
-    } else if (sent_ == earlier_.front().size()) {
+        if (sent_ >= unsent_bytes()) {
+            output_.erase(0, std::exchange(sent_, 0));
+            stalled_calls_ = 0;
+        }
+    } else if (sent_ == earlier_.front().bytes.size()) {
+        stalled_calls_ = 0;
         earlier_bytes_ -= std::exchange(sent_, 0);
         earlier_.pop_front();
     }
@@ -195,7 +232,7 @@ void OutboundSocket::close_socket() {
     socket_.reset();
     earlier_.clear();
     output_.clear();
-    earlier_bytes_ = sent_ = 0;
+    earlier_bytes_ = spilled_bytes_ = sent_ = 0;
     count_output();
 }
 

@@ -5,6 +5,7 @@
 #include "broker/net/io/event_loop.h"
 #include "broker/transfer/amqp/endpoint_context.h"
 
+#include <algorithm>
 #include <deque>
 #include <optional>
 
@@ -26,6 +27,10 @@ public:
     /// Starts a new buffer if the present one is large. Each is freed as soon as it is written.
     void split_output();
     std::size_t unsent_bytes() const { return earlier_bytes_ + output_.size() - sent_; }
+    /// Returns the part of unsent_bytes() that counts as memory.
+    std::size_t output_memory() const {
+        return unsent_bytes() - std::min(unsent_bytes(), spilled_bytes_);
+    }
     void pause_reading(bool paused);
     /// Closes the socket. No event follows.
     void close_socket();
@@ -38,9 +43,9 @@ protected:
 
     bool is_paused() const { return paused_; }
     bool is_connected() const { return phase_ == Phase::open; }
-    void free_idle_output() {
-        if (output_.empty()) output_.shrink_to_fit();
-    }
+    /// Must be called about twice per second. It frees an empty buffer, and spills output that the
+    /// peer has not read for two calls.
+    void free_output();
     /// Reports on_broken() from the loop.
     void break_later(std::string reason);
 
@@ -48,6 +53,11 @@ protected:
 
 private:
     enum class Phase : std::uint8_t { connecting, handshake, open, closed };
+    struct Part {
+        /// It is empty while the part is spilled.
+        Bytes bytes;
+        std::shared_ptr<const SpilledBytes> on_disk;
+    };
 
     void on_readable() override;
     void on_writable() override;
@@ -55,6 +65,8 @@ private:
     void on_connected();
     void shake_hands();
     void wait_for_input();
+    void end_part();
+    bool load_first_part();
     void flush();
     /// Brings this socket's part of EndpointContext::held_bytes up to date.
     void count_output();
@@ -67,8 +79,13 @@ private:
     std::unique_ptr<TlsStream> tls_;
     Phase phase_ = Phase::connecting;
     /// These buffers are written before `output_`.
-    std::deque<Bytes> earlier_;
+    std::deque<Part> earlier_;
     std::size_t earlier_bytes_ = 0;
+    /// This many of `earlier_bytes_` are only on disk.
+    std::size_t spilled_bytes_ = 0;
+    SpillFile spill_file_{context_.spill_place};
+    /// Counts the calls of free_output() since the peer has last read a whole buffer.
+    int stalled_calls_ = 0;
     Bytes output_;
     /// This is an offset into the first buffer.
     std::size_t sent_ = 0;

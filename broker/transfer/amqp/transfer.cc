@@ -3,8 +3,6 @@
 #include "broker/transfer/amqp/carried_message.h"
 #include "protocol/amqp/properties.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <utility>
 
@@ -20,14 +18,6 @@ constexpr std::uint32_t kTrialGrowth = 8;
 
 }  // namespace
 
-std::string too_large_text(std::uint64_t size, std::uint64_t limit) {
-    return fmt::format(
-        "a message of {} bytes is too large for this node's memory: links carry at most {} bytes, "
-        "a quarter of vm_memory_high_watermark",
-        size,
-        limit);
-}
-
 Transfer::Transfer(
     EndpointContext& context, TransferOptions options, TransferProgress progress, Events events)
     : context_(context),
@@ -38,7 +28,7 @@ Transfer::Transfer(
 Transfer::~Transfer() {
     detach_source();
     detach_destination();
-    context_.held_bytes -= held_bytes_;
+    context_.held_bytes -= held_bytes_ - spilled_bytes_;
 }
 
 void Transfer::attach_source(AmqpEndpoint& source, Subscription subscription) {
@@ -84,8 +74,7 @@ void Transfer::doubt_queue() {
     if (progress_.started_at == 0 && !progress_.offset) progress_.started_at = 1;
 }
 
-void Transfer::detach_source() {
-    if (!source_) return;
+void Transfer::leave_source() {
     source_->listen(kTransferChannel, {});
     std::exchange(source_, nullptr)->pause_reading(false);
     end_large_body();
@@ -93,6 +82,11 @@ void Transfer::detach_source() {
     consumer_tag_.clear();
     consuming_ = cancelling_ = tries_offset_ = false;
     for (Held& one : held_) one.tag = 0;
+}
+
+void Transfer::detach_source() {
+    if (!source_) return;
+    leave_source();
     // These messages exist nowhere else.
     if (options_.ack_mode == AckMode::no_ack || subscription_.is_exclusive) return;
     std::ranges::fill(sent_, nullptr);
@@ -102,15 +96,18 @@ void Transfer::detach_source() {
     const bool stalled =
         stalled_ || held_back_ || (destination_ && !destination_->blocked_reason().empty());
     // A stream has no delivery limit, so it needs no probe.
-    const std::size_t kept = stalled && !progress_.offset ? 1 : 0;
-    for (; held_.size() > kept; held_.pop_back()) release(held_.back());
+    keep_as_probes(stalled && !progress_.offset ? 1 : 0);
+    if (!held_.empty()) held_.front().state = State::waiting;
+}
+
+void Transfer::keep_as_probes(std::size_t count) {
+    for (; held_.size() > count; held_.pop_back()) release(held_.back());
     if (held_.empty()) {
         refusal_.reset();
         refusal_reported_ = false;
         return;
     }
-    held_.front().state = State::waiting;
-    held_.front().is_probe = true;
+    for (Held& one : held_) one.is_probe = true;
     trial_prefetch_ = 1;
     moved_on_trial_ = 0;
 }
@@ -180,11 +177,6 @@ void Transfer::suspend(bool suspended) {
     update_consumer();
 }
 
-void Transfer::check_memory() {
-    reservation_.update(bytes_with_output());
-    if (large_body_ > 0) advance();
-}
-
 void Transfer::set_prefetch(std::uint16_t prefetch) {
     options_.prefetch = prefetch;
     if (!consumer_tag_.empty()) cancel();
@@ -217,7 +209,7 @@ bool Transfer::holds_other_than_first(Refusal refusal) const {
             return true;
         if (refusal == Refusal::unroutable)
             return amqp::Properties(other.properties).headers() != headers;
-        return other.properties != first->properties || other.body.size() < first->body.size();
+        return other.properties != first->properties || other.body_size() < first->body_size();
     });
 }
 
@@ -225,7 +217,7 @@ bool Transfer::holds_much_smaller_than_first() const {
     const CarriedMessage* const first = first_held();
     return first && std::ranges::any_of(held_, [&](const Held& one) {
                return one.state == State::waiting &&
-                      2 * one.message.body.size() < first->body.size();
+                      2 * one.message.body_size() < first->body_size();
            });
 }
 
@@ -297,44 +289,11 @@ amqp::Table Transfer::consumer_arguments() {
     return given;
 }
 
-void Transfer::on_large_body(std::uint64_t size) {
-    if (has_enough()) return source_->continue_body(false);
-    if (size > context_.body_bytes_max &&
-        (options_.ack_mode == AckMode::no_ack || subscription_.is_exclusive)) {
-        too_large_ = size;
-        return source_->continue_body(false);
-    }
-    large_body_ = size;
-    large_body_at_ = context_.clock.now().monotonic;
-    largest_body_ = std::max(largest_body_, size);
-}
-
-/// Earlier messages are acknowledged before a body that never fits ends the source, so that they
-/// are not delivered again.
-void Transfer::admit_body() {
-    const std::uint64_t held = bytes_with_output();
-    if (large_body_ > context_.body_bytes_max) {
-        if (!held_.empty()) return;
-        too_large_ = large_body_;
-        return fail_source({0, too_large_text(too_large_, context_.body_bytes_max), false});
-    }
-    if (held > 0 && held_bytes_ > options_.held_bytes_max) return;
-    if (reservation_.reserve(large_body_, held)) source_->continue_body(true);
-}
-
-void Transfer::end_large_body() {
-    large_body_ = 0;
-    reservation_.cancel();
-}
-
-std::uint64_t Transfer::bytes_with_output() const {
-    return held_bytes_ + (destination_ ? destination_->unsent_bytes() : 0);
-}
-
 void Transfer::on_delivery(std::uint64_t tag, CarriedMessage&& message) {
     if (large_body_ > 0) end_large_body();
     // Such a delivery is requeued when the channel closes.
     if (has_enough()) return;
+    if (held_.empty()) moved_at_ = context_.clock.now().monotonic;
     Held& one = held_.emplace_back();
     one.message = std::move(message);
     if (options_.ack_mode != AckMode::no_ack) one.tag = tag;
@@ -342,10 +301,13 @@ void Transfer::on_delivery(std::uint64_t tag, CarriedMessage&& message) {
     if (one.offset && !note_offset(one)) return held_.pop_back();
     if (progress_.started_at) progress_.started_at = 0;
     if (options_.rewrite && !options_.rewrite(one.message)) one.state = State::confirmed;
-    if (passed_probe_) [[unlikely]] {
-        if (one.message.redelivered && passed_probe_ == delivery_hash_of(one.message))
+    if (!passed_probes_.empty()) [[unlikely]] {
+        const bool may_be_probe = one.message.redelivered || has_given_back_;
+        if (may_be_probe && passed_probes_.extract(delivery_hash_of(one.message)))
             one.state = State::confirmed;
-        passed_probe_.reset();
+        else
+            passed_probes_.clear();
+        has_given_back_ = has_given_back_ && !passed_probes_.empty();
     }
     one.bytes = sizeof one + one.message.properties.size() + one.message.body.size();
     if (one.message.original_properties) one.bytes += one.message.original_properties->size();
@@ -386,7 +348,7 @@ void Transfer::on_return(const CarriedMessage& message) {
     for (Held* const one : sent_) {
         if (!one || one->state != State::sent) continue;
         const CarriedMessage& sent = one->message;
-        if (sent.routing_key != message.routing_key || sent.body != message.body) continue;
+        if (sent.routing_key != message.routing_key || !have_same_body(sent, message)) continue;
         if (sent.exchange == message.exchange && sent.properties == message.properties) {
             similar = {one};
             break;
@@ -425,7 +387,8 @@ void Transfer::advance() {
     const std::uint64_t moved = acknowledge();
     if (trial_prefetch_ > 0 && !held_back_) widen_prefetch(moved);
     update_consumer();
-    reservation_.update(bytes_with_output());
+    if (moved > 0) moved_at_ = context_.clock.now().monotonic;
+    update_reservations(held_bytes_ - spilled_bytes_ + output_memory());
     if (large_body_ > 0 && !reservation_.is_reserved()) admit_body();
     const bool full =
         held_bytes_ > options_.held_bytes_max || context_.held_bytes > context_.held_bytes_max;
@@ -436,18 +399,25 @@ void Transfer::advance() {
 }
 
 void Transfer::publish() {
-    if (!destination_ || refusal_ || first_is_aside_) return;
+    if (!publish_until_short()) reloading_.cancel();
+}
+
+/// Returns true if it has stopped at a body that waits for memory.
+bool Transfer::publish_until_short() {
+    if (!destination_ || refusal_ || first_is_aside_ || has_unreadable_) return false;
     const bool confirms = options_.ack_mode == AckMode::on_confirm;
     for (; next_ < held_.size(); ++next_) {
         Held& one = held_[next_];
         if (one.state != State::waiting) continue;
-        if (in_flight_ >= window_ || destination_->unsent_bytes() > kUnsentBytesMax) return;
+        if (in_flight_ >= window_ || destination_->unsent_bytes() > kUnsentBytesMax) return false;
+        if (one.message.is_spilled() && !reload(one)) return true;
         destination_->publish(kTransferChannel, one.message, confirms && options_.mandatory);
         one.state = confirms ? State::sent : State::confirmed;
         if (!confirms) continue;
         sent_.push_back(&one);
         ++in_flight_;
     }
+    return false;
 }
 
 /// Returns the number of messages that have left.
@@ -469,11 +439,12 @@ std::uint64_t Transfer::acknowledge() {
     for (const Held& one : held_) {
         if (!has_left(one)) continue;
         if (one.tag > 0) source_->send(kTransferChannel, amqp::BasicAck{one.tag, false});
-        if (progress_.remaining > 0u) --*progress_.remaining;
-        release(one);
+        moved += one.is_probe ? 0 : 1;
+        count_as_moved(one);
     }
     next_ = 0;
-    return moved + std::erase_if(held_, has_left);
+    std::erase_if(held_, has_left);
+    return moved;
 }
 
 void Transfer::drop_first() {
@@ -482,16 +453,16 @@ void Transfer::drop_first() {
         progress_.offset = *first.offset + 1;
         progress_.mark = StreamMark{*first.offset, first.checksum};
     }
-    if (first.is_probe) passed_probe_ = delivery_hash_of(first.message);
-    if (!first.is_probe && progress_.remaining > 0u) --*progress_.remaining;
-    release(first);
+    count_as_moved(first);
     held_.pop_front();
     if (next_ > 0) --next_;
 }
 
-void Transfer::release(const Held& one) {
-    held_bytes_ -= one.bytes;
-    context_.held_bytes -= one.bytes;
+/// A probe counts when the source has delivered it again.
+void Transfer::count_as_moved(const Held& one) {
+    if (one.is_probe) passed_probes_.insert(delivery_hash_of(one.message));
+    if (!one.is_probe && progress_.remaining > 0u) --*progress_.remaining;
+    release(one);
 }
 
 }  // namespace lvt::broker

@@ -1,7 +1,8 @@
 // Transfer consumes from a source, publishes to a destination, and acknowledges after the confirm.
 //
 // It never requeues. A message that the destination refuses stays here, unacknowledged at the
-// source, and is published again after resume() or at the next destination.
+// source, and is published again after resume() or at the next destination. While the transfer
+// waits, the bodies of such messages are on disk (transfer_memory.cc).
 #pragma once
 
 #include "broker/transfer/amqp/body_reservation.h"
@@ -10,6 +11,7 @@
 
 #include <deque>
 #include <optional>
+#include <unordered_set>
 #include <utility>
 
 namespace lvt::broker {
@@ -82,6 +84,9 @@ public:
     /// Forgets the held messages, which the source delivers again. If the destination is refusing,
     /// the first is kept to find out when that ends.
     void detach_source();
+    /// Is like detach_source(), for a source that will deliver all held messages again as if they
+    /// were new. Those that the destination may have are kept, so that none arrives twice.
+    void give_back();
     /// Unconfirmed messages will be published again.
     void detach_destination();
 
@@ -97,7 +102,8 @@ public:
     void end_aside(bool stored);
     /// Is like pause(), but independent of it. SourceGate uses it.
     void suspend(bool suspended);
-    /// Retries a body that waits for memory. It must be called regularly if the context has limits.
+    /// Spills the bodies of a waiting transfer, and retries a body that waits for memory. It must
+    /// be called regularly if the context has limits.
     void check_memory();
     /// Replaces the consumer. Earlier deliveries stay unacknowledged, so the order is preserved.
     void set_prefetch(std::uint16_t prefetch);
@@ -122,6 +128,10 @@ public:
     bool is_held_back() const { return held_back_; }
     /// Returns whether no message is held, and none is on its way from a cancelled consumer.
     bool is_drained() const { return held_.empty() && !cancelling_; }
+    /// Returns whether messages are held, and none has left for a second.
+    bool is_waiting() const;
+    /// Returns whether the source has all held messages, and would send no further one.
+    bool can_give_back() const;
     bool is_paused() const { return paused_; }
     bool is_suspended() const { return suspended_; }
     /// Returns the size of the largest body that has arrived or waited since the last call. Those
@@ -131,11 +141,12 @@ public:
     /// source, unless the source cannot keep it anyway; then it was discarded.
     std::uint64_t take_too_large() { return std::exchange(too_large_, 0); }
     std::optional<Milliseconds> waits_for_memory_since() const {
+        if (reloading_.is_queued()) return moved_at_;
         return reservation_.is_queued() ? std::optional(large_body_at_) : std::nullopt;
     }
     /// Returns the number of received messages that are not acknowledged yet.
     std::size_t held() const { return held_.size(); }
-    /// Returns the first of them that is not confirmed, or null.
+    /// Returns the first of them that is not confirmed, or null. It may be spilled.
     const CarriedMessage* first_held() const;
     /// Returns the number of publishes that await their confirm.
     std::size_t in_flight() const { return in_flight_; }
@@ -161,6 +172,8 @@ private:
         bool is_probe = false;
     };
 
+    void leave_source();
+    void keep_as_probes(std::size_t count);
     bool has_enough() const;
     void update_consumer();
     void cancel();
@@ -172,14 +185,20 @@ private:
     void on_large_body(std::uint64_t size);
     void admit_body();
     void end_large_body();
-    std::uint64_t bytes_with_output() const;
+    std::uint64_t output_memory() const;
+    void update_reservations(std::uint64_t bytes);
+    void spill();
+    bool reload(Held& one);
+    void drop_unreadable();
     void on_return(const CarriedMessage& message);
     void on_confirm(std::uint64_t number, bool multiple, bool accepted);
     void fail_source(const EndpointError& error);
     void advance();
     void publish();
+    bool publish_until_short();
     std::uint64_t acknowledge();
     void drop_first();
+    void count_as_moved(const Held& one);
     void release(const Held& one);
 
     EndpointContext& context_;
@@ -204,8 +223,10 @@ private:
     /// Unless it is 0, this replaces a larger prefetch count (see widen_prefetch()).
     std::uint32_t trial_prefetch_ = 0;
     std::uint64_t moved_on_trial_ = 0;
-    /// This identifies a confirmed probe until the source has delivered its next message.
-    std::optional<std::size_t> passed_probe_;
+    /// These identify the confirmed probes until the source has delivered another message.
+    std::unordered_multiset<std::size_t> passed_probes_;
+    /// The source does not mark the probes as redelivered.
+    bool has_given_back_ = false;
     bool suspended_ = false;
 
     BodyReservation reservation_{context_, [this] { advance(); }};
@@ -217,6 +238,16 @@ private:
 
     std::deque<Held> held_;
     std::uint64_t held_bytes_ = 0;
+    /// This many of `held_bytes_` are only on disk, so the context does not count them.
+    std::uint64_t spilled_bytes_ = 0;
+    SpillFile spill_file_{context_.spill_place};
+    /// A spilled body takes its turn with this before it is loaded.
+    BodyReservation reloading_{context_, [this] { advance(); }};
+    /// A message has left at this time, or arrived while none was held.
+    Milliseconds moved_at_{0};
+    /// Nothing is spilled before this time.
+    Milliseconds spill_at_{0};
+    bool has_unreadable_ = false;
     /// No message before this index is waiting.
     std::size_t next_ = 0;
     /// These are the publishes from number first_number_ on; null once confirmed or refused.

@@ -75,10 +75,11 @@ const LinkUri& Bridge::uri_of(const End& end) const {
 
 void Bridge::connect(End& end) {
     if (end.endpoint || end.waiting || finished_) return;
-    if (&end == &source_ && !destination_.ready && !options_.connects_early) return;
+    if (&end == &source_ && !destination_.ready && !connects_early_) return;
     AmqpEndpoint::Events events;
     events.on_open = [this, &end] {
         end.open = true;
+        if (&end == &source_) connects_early_ = options_.connects_early;
         &end == &source_ ? prepare_source() : prepare_destination();
     };
     events.on_failed = [this, &end](const EndpointError& error) {
@@ -253,6 +254,17 @@ void Bridge::park(const CarriedMessage& message, const std::string& reason) {
     options_.park(message, reason, done);
 }
 
+/// The source connects again at once, because the link must keep its queue from expiring.
+void Bridge::give_back() {
+    transfer_.give_back();
+    source_.endpoint->call(kTransferChannel, amqp::ChannelClose{200, {}, 0, 0}, nullptr);
+    connects_early_ = true;
+    fail_source({}, true);
+    // This was no failure, so the same URI is used.
+    source_.error.clear();
+    --source_.failures;
+}
+
 void Bridge::open_intake() {
     if (!intake_.is_closed() || !destination_.ready || !transfer_.is_drained() || finished_ ||
         !destination_.endpoint->blocked_reason().empty())
@@ -301,6 +313,10 @@ void Bridge::refresh() {
     // A delivery beyond the last offset ends the transfer, although no message has moved.
     transfer_.is_ready() ? on_moved(0) : open_intake();
     gate_.update();
+    // A message is parked for its size only while a smaller one is held.
+    if (gate_.must_give_back() &&
+        !(size_check_.refuses_while_empty() && transfer_.holds_much_smaller_than_first()))
+        give_back();
     context_.progress.transfer = transfer_.progress();
     status.pending = transfer_.held();
     status.remaining = transfer_.progress().remaining;

@@ -104,6 +104,7 @@ private:
     void on_rejected(const EndpointError& error);
     void on_moved(std::uint64_t count);
     void retry();
+    void give_back();
     void open_intake();
     bool is_about_message(const EndpointError& error) const;
     bool is_too_large(const CarriedMessage& message) const;
@@ -126,6 +127,8 @@ private:
     std::string refusal_;
     bool unroutable_ = false;
     bool finished_ = false;
+    /// The source connects even while the destination is not ready.
+    bool connects_early_ = options_.connects_early;
     /// No message has moved since this refusal.
     std::optional<Milliseconds> refused_since_;
     /// Until this time, a refused message is parked at once.

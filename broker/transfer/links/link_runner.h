@@ -25,6 +25,8 @@ public:
         /// A link has finished, or its progress must be stored.
         std::function<void()> on_change;
         FatalHandler on_fatal;
+        /// Waiting links keep their messages in unnamed files here.
+        std::string spill_directory;
     };
     struct Wanted {
         LinkPlan plan;

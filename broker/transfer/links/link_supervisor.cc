@@ -283,7 +283,8 @@ private:
                 parts.log,
                 parts.serve,
                 [this] { check(); },
-                parts.on_fatal});
+                parts.on_fatal,
+                parts.spill_directory});
         runner_->apply(std::move(wanted), std::move(defined), parts.watermark());
         return true;
     }

@@ -58,6 +58,8 @@ public:
         /// Gives one end of a socket pair to a lane.
         std::function<void(OwnedFd socket, bool trusted)> serve = nullptr;
         std::function<void(Error)> on_fatal = nullptr;
+        /// Waiting links keep their messages in unnamed files here.
+        std::string spill_directory = {};
         // These two are empty without a cluster.
         std::function<LinkMembers()> members = nullptr;
         /// Collects encode_link_statuses(local()) from the other members that reply.

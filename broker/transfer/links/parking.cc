@@ -3,6 +3,7 @@
 #include "broker/core/api/link_queues.h"
 #include "broker/core/core.h"
 #include "broker/core/topology/topology.h"
+#include "broker/transfer/amqp/carried_message.h"
 #include "protocol/amqp/properties.h"
 #include "storage/crc32c.h"
 
@@ -50,7 +51,10 @@ CarriedMessage wrap_parked(const CarriedMessage& message, const Bytes& queue, By
         properties.set_text(amqp::property::kMessageId, ShortView::asserted(*id));
     if (const auto type = original.content_type())
         properties.set_text(amqp::property::kContentType, ShortView::asserted(*type));
-    return {{}, queue, properties.build(), message.body, false};
+    CarriedMessage wrapped{{}, queue, properties.build(), {}, false};
+    wrapped.body_on_disk = message.body_on_disk;
+    if (!wrapped.body_on_disk) wrapped.body = message.body;
+    return wrapped;
 }
 
 /// Returns false if no link has parked the message.
@@ -128,7 +132,7 @@ void Parking::park(const CarriedMessage& message, const std::string& reason, Bri
 
 void Parking::add_job(
     const CarriedMessage& message, const std::string& reason, Bridge::Parked done) {
-    jobs_.push_back({wrap_parked(message, queue_, reason), std::move(done)});
+    jobs_.push_back({wrap_parked(message, queue_, reason), std::move(done), now()});
     if (count() == 0 && !retry_) {
         retry_delay_ = kParkedDelayMin;
         retry_at_ = now() + retry_delay_;
@@ -146,6 +150,11 @@ void Parking::refresh() {
         retry_.reset();
     }
     if (retry_) retry_->bridge->refresh();
+    for (Job& job : jobs_) {
+        if (job.message.body.empty() || now() < job.since + kParkedCountInterval) continue;
+        job.since = now();
+        spill_body(job.message, spill_file_);
+    }
     work();
 }
 
@@ -180,6 +189,9 @@ void Parking::store_first() {
         kTransferChannel, {declare, amqp::ConfirmSelect{}}, [this](const EndpointError* error) {
             if (error) return end_job(error->text);
             exists_ = true;
+            // The job keeps no copy while it waits for the confirm.
+            CarriedMessage message = std::exchange(jobs_.front().message, {});
+            if (!load_body(message)) return end_job("its body cannot be read from disk");
             const auto returned = std::make_shared<bool>(false);
             ChannelEvents events;
             events.on_return = [returned](CarriedMessage&&) { *returned = true; };
@@ -188,7 +200,7 @@ void Parking::store_first() {
             };
             events.on_closed = [this](const EndpointError& closed) { end_job(closed.text); };
             endpoint_->listen(kTransferChannel, std::move(events));
-            endpoint_->publish(kTransferChannel, jobs_.front().message, true);
+            endpoint_->publish(kTransferChannel, message, true);
         });
 }
 

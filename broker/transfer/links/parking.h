@@ -31,6 +31,7 @@ private:
     struct Job {
         CarriedMessage message;
         Bridge::Parked done;
+        Milliseconds since{0};
     };
     struct Retry;
 
@@ -56,6 +57,7 @@ private:
     /// The first job or a count awaits its reply.
     bool busy_ = false;
     std::deque<Job> jobs_;
+    SpillFile spill_file_{context_.endpoints.spill_place};
     std::uint64_t ready_ = 0;
     Milliseconds count_at_{0};
     Milliseconds retry_at_{0};

@@ -19,7 +19,7 @@ public:
     /// Forgets all results, because a message has moved.
     void reset();
 
-    bool exceeds_limit(const CarriedMessage& message) const { return message.body.size() > limit_; }
+    bool exceeds_limit(const CarriedMessage& message) const { return message.body_size() > limit_; }
     /// Returns whether a queue at another broker was empty after several nacks in a row.
     bool refuses_while_empty() const;
 

@@ -49,6 +49,7 @@ void SourceGate::attach(AmqpEndpoint& source, const LinkUri& uri, const Bytes& q
     queue_ = queue;
     attachment_ = std::make_shared<bool>();
     is_local_ = uri.local;
+    is_direct_ = uri.is_direct();
     highest_count_ = 0;
     may_cancel_ = has_shrunk_ = asking_ = false;
     enter(too_large_ > 0 ? State::too_large : is_local_ ? State::counting : State::open);
@@ -73,7 +74,7 @@ void SourceGate::detach() {
     source_ = nullptr;
     attachment_.reset();
     enter(State::open);
-    context_.source_turns.loaded_bytes -= std::exchange(loaded_bytes_, 0);
+    charge(0, false);
 }
 
 void SourceGate::count() {
@@ -144,8 +145,22 @@ void SourceGate::weigh() {
     if (bytes > 0) loaded_at_ = now();
     // A link without a consumer gets nothing more once the transfer is idle.
     const bool is_over = state_ == State::waiting || now() >= loaded_at_ + kGateIdleTime;
-    if (bytes == 0 && !(is_over && transfer_.held() == 0)) bytes = loaded_bytes_;
-    context_.source_turns.loaded_bytes += bytes - std::exchange(loaded_bytes_, bytes);
+    if (bytes == 0 && !(is_over && transfer_.held() == 0)) bytes = loaded_bytes_ + waiting_bytes_;
+    charge(bytes, transfer_.is_waiting());
+}
+
+void SourceGate::charge(std::uint64_t bytes, bool waits) {
+    SourceTurns& turns = context_.source_turns;
+    const std::uint64_t waiting = waits ? bytes : 0;
+    turns.waiting_bytes += waiting - std::exchange(waiting_bytes_, waiting);
+    turns.loaded_bytes += bytes - waiting - std::exchange(loaded_bytes_, bytes - waiting);
+}
+
+bool SourceGate::must_give_back() const {
+    const SourceTurns& turns = context_.source_turns;
+    const std::uint64_t all = turns.loaded_bytes + turns.waiting_bytes;
+    return waiting_bytes_ > 0 && all > waiting_bytes_ && all >= context_.endpoints.body_bytes_max &&
+           is_direct_ && may_cancel_ && transfer_.can_give_back();
 }
 
 bool SourceGate::must_yield() const {
@@ -174,7 +189,8 @@ std::string SourceGate::obstacle() const {
                                   ? std::optional(since_)
                                   : transfer_.waits_for_memory_since();
     if (!queued_since || now() < *queued_since + kLongWait) return {};
-    return "the link waits for memory that other links hold";
+    const std::string& error = context_.endpoints.spill_place.error;
+    return "the link waits for memory that other links hold" + (error.empty() ? "" : "; " + error);
 }
 
 }  // namespace lvt::broker

@@ -3,6 +3,9 @@
 // A consumer at this broker makes its queue load about two messages before the link reads any. So
 // links with a backlog here subscribe one after the other, and those with large messages take turns.
 //
+// A link that waits for its destination takes no part in these turns. Its unacknowledged messages
+// stay in the memory of their queue, so it gives them back when other links have large ones too.
+//
 // A link that has met a message that can never fit subscribes again only when the limit has risen
 // or the queue has shrunk, because each attempt counts against the message's delivery limit.
 #pragma once
@@ -20,8 +23,10 @@ struct SourceTurns {
     std::deque<SourceGate*> waiting;
     /// This link has subscribed, and the size of its messages is not known yet.
     SourceGate* probing = nullptr;
-    /// Estimates what this broker's queues keep in memory for the links.
+    // These estimate what this broker's queues keep in memory for the links that move messages, and
+    // for those that wait for their destination.
     std::uint64_t loaded_bytes = 0;
+    std::uint64_t waiting_bytes = 0;
 };
 
 /// Only the links' thread may use it.
@@ -43,6 +48,8 @@ public:
     /// Must be called several times per second, and after messages have moved.
     void update();
 
+    /// Returns whether the link should give its messages back (see kLinkChannel).
+    bool must_give_back() const;
     /// Says why the link has been unable to consume for long, or returns an empty string.
     std::string obstacle() const;
 
@@ -56,6 +63,7 @@ private:
     void on_count(std::uint64_t messages);
     void enter(State state);
     void weigh();
+    void charge(std::uint64_t bytes, bool waits);
     bool must_yield() const;
     void admit_next();
 
@@ -70,11 +78,13 @@ private:
     State state_ = State::open;
     Milliseconds since_{0};
     bool is_local_ = false;
+    bool is_direct_ = false;
     /// The queue is no stream, and outlives its consumer.
     bool may_cancel_ = false;
     bool asking_ = false;
-    /// This is the link's part of SourceTurns::loaded_bytes.
+    // These are the link's parts of the two sums in SourceTurns. One of them is 0.
     std::uint64_t loaded_bytes_ = 0;
+    std::uint64_t waiting_bytes_ = 0;
     Milliseconds loaded_at_{0};
     std::uint64_t forwarded_before_ = 0;
     /// This is the size of a message that did not fit, or 0.

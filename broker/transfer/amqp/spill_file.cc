@@ -1,0 +1,85 @@
+#include "broker/transfer/amqp/spill_file.h"
+
+#include <fcntl.h>
+#include <sys/statvfs.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdlib>
+#include <cstring>
+
+namespace lvt::broker {
+
+namespace {
+
+/// A file of this size gets a successor, so that its space is freed although the link keeps waiting.
+constexpr std::uint64_t kSpillFileBytes = 16 * 1024 * 1024;
+/// This much of the volume, or a quarter of it, stays free. The default disk alarm comes later.
+constexpr std::uint64_t kSparedDiskBytes = 512 * 1024 * 1024;
+constexpr std::uint64_t kSparedDiskDivisor = 4;
+
+OwnedFd open_unnamed(const std::string& directory) {
+    const int fd = ::open(directory.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+    if (fd >= 0) return OwnedFd(fd);
+    // Some file systems lack O_TMPFILE.
+    std::string name = directory + "/link.XXXXXX";
+    OwnedFd named(::mkostemp(name.data(), O_CLOEXEC));
+    if (named.get() >= 0) ::unlink(name.c_str());
+    return named;
+}
+
+bool has_disk_room(const OwnedFd& file, std::uint64_t bytes) {
+    struct statvfs volume {};
+    // A file system that reports no size has no limit, or fails the write.
+    if (::fstatvfs(file.get(), &volume) != 0 || volume.f_blocks == 0) return true;
+    const std::uint64_t spared = std::min<std::uint64_t>(
+        kSparedDiskBytes, volume.f_blocks * volume.f_frsize / kSparedDiskDivisor);
+    return volume.f_bavail * volume.f_frsize >= bytes + spared;
+}
+
+/// Repeats pread() or pwrite() until all bytes are done.
+template <class Call, class Byte>
+bool complete_io(Call call, const OwnedFd& file, Byte* data, std::size_t size, std::uint64_t at) {
+    for (std::size_t done = 0; done < size;) {
+        const ssize_t part =
+            call(file.get(), data + done, size - done, static_cast<off_t>(at + done));
+        if (part == 0 || (part < 0 && errno != EINTR)) return false;
+        done += static_cast<std::size_t>(std::max<ssize_t>(part, 0));
+    }
+    return true;
+}
+
+}  // namespace
+
+std::optional<Bytes> SpilledBytes::read() const {
+    Bytes bytes(size, '\0');
+    if (!complete_io(::pread, *file, bytes.data(), bytes.size(), offset) ||
+        std::hash<ByteView>()(bytes) != hash)
+        return std::nullopt;
+    return bytes;
+}
+
+std::shared_ptr<const SpilledBytes> SpillFile::write(ByteView bytes) {
+    if (place_.directory.empty()) return nullptr;
+    std::shared_ptr<const OwnedFd> file = file_.lock();
+    if (!file || end_ >= kSpillFileBytes) {
+        OwnedFd opened = open_unnamed(place_.directory);
+        if (opened.get() < 0) return fail(std::strerror(errno));
+        file_ = file = std::make_shared<const OwnedFd>(std::move(opened));
+        end_ = 0;
+    }
+    if (!has_disk_room(*file, bytes.size())) return fail("the disk is nearly full");
+    if (!complete_io(::pwrite, *file, bytes.data(), bytes.size(), end_))
+        return fail(std::strerror(errno));
+    place_.error.clear();
+    const std::uint64_t offset = std::exchange(end_, end_ + bytes.size());
+    return std::make_shared<const SpilledBytes>(
+        SpilledBytes{std::move(file), offset, bytes.size(), std::hash<ByteView>()(bytes)});
+}
+
+std::shared_ptr<const SpilledBytes> SpillFile::fail(const std::string& reason) {
+    place_.error = "cannot write to '" + place_.directory + "': " + reason;
+    return nullptr;
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,53 @@
+// SpillFile keeps on disk what a waiting link would otherwise hold in memory.
+//
+// The files have no name, so they end with their last reader or with the process. They are never
+// synced, because the source still has each message that is not acknowledged.
+#pragma once
+
+#include "protocol/base/bytes.h"
+#include "protocol/base/owned_fd.h"
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+namespace lvt::broker {
+
+/// Refers to bytes in a file, and keeps that open.
+struct SpilledBytes {
+    std::shared_ptr<const OwnedFd> file;
+    std::uint64_t offset = 0;
+    std::uint64_t size = 0;
+    /// This is std::hash of the bytes.
+    std::size_t hash = 0;
+
+    /// Returns nothing if the bytes cannot be read, or have changed.
+    [[nodiscard]] std::optional<Bytes> read() const;
+};
+
+/// All SpillFiles of an event loop share this.
+struct SpillPlace {
+    /// If it is empty, everything stays in memory.
+    std::string directory;
+    /// Says why the last write has failed. It is empty after a success.
+    std::string error;
+};
+
+class SpillFile {
+public:
+    /// `place` must outlive it.
+    explicit SpillFile(SpillPlace& place) : place_(place) {}
+
+    /// Returns null if the disk has no room or fails. The call blocks for the write.
+    [[nodiscard]] std::shared_ptr<const SpilledBytes> write(ByteView bytes);
+
+private:
+    std::shared_ptr<const SpilledBytes> fail(const std::string& reason);
+
+    SpillPlace& place_;
+    std::weak_ptr<const OwnedFd> file_;
+    std::uint64_t end_ = 0;
+};
+
+}  // namespace lvt::broker
