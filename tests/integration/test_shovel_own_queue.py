@@ -57,7 +57,7 @@ class OwnQueueName(unittest.TestCase):
     def test_different_brokers_and_shovels_have_different_queues(self):
         central = Leveret(self, "central")
         edges = [central, Leveret(self, "edge"), self.unnamed(), self.unnamed()]
-        names = {define(edge, central.uri, name) for edge in edges for name in ("a b", "a_b")}
+        names = {define(edge, central.uri, name) for edge in edges for name in ("a.b", "a_b")}
         self.assertEqual(8, len(names))
 
     def test_brokers_with_one_cluster_name_warn(self):

@@ -2,6 +2,7 @@
 
 #include "protocol/base/random.h"
 
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <map>
