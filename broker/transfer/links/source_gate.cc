@@ -26,6 +26,7 @@ constexpr std::uint64_t kSmallMessageBytes = 16 * 1024;
 struct GatedQueue {
     bool may_cancel = false;
     bool needs_no_turn = false;
+    bool is_elsewhere = false;
 };
 
 GatedQueue gated_queue(const Topology& topology, ByteView vhost_name, ByteView name) {
@@ -36,7 +37,8 @@ GatedQueue gated_queue(const Topology& topology, ByteView vhost_name, ByteView n
     const Queue* const queue = entry->here.get();
     return {
         !entry->auto_delete,
-        queue && queue->order.ready_body_bytes() <= queue->order.ready() * kSmallMessageBytes};
+        queue && queue->order.ready_body_bytes() <= queue->order.ready() * kSmallMessageBytes,
+        queue == nullptr};
 }
 
 }  // namespace
@@ -61,6 +63,7 @@ void SourceGate::inspect() {
     const auto use = [this, alive = std::weak_ptr(attachment_)](GatedQueue queue) {
         if (alive.expired()) return;
         may_cancel_ = queue.may_cancel;
+        is_elsewhere_ = queue.is_elsewhere;
         if (state_ != State::counting) return;
         // Small messages need no turn, so stalled links with large ones cannot hold them up.
         queue.needs_no_turn ? enter(State::open) : count();
@@ -156,11 +159,14 @@ void SourceGate::charge(std::uint64_t bytes, bool waits) {
     turns.loaded_bytes += bytes - waiting - std::exchange(loaded_bytes_, bytes - waiting);
 }
 
-bool SourceGate::must_give_back() const {
+bool SourceGate::must_give_back(bool meets_alarm) const {
+    if (waiting_bytes_ == 0 || !is_direct_ || !may_cancel_ || !transfer_.can_give_back())
+        return false;
+    // This node does not know what the links of other nodes take from the queue's leader.
+    if (is_elsewhere_ || meets_alarm) return true;
     const SourceTurns& turns = context_.source_turns;
     const std::uint64_t all = turns.loaded_bytes + turns.waiting_bytes;
-    return waiting_bytes_ > 0 && all > waiting_bytes_ && all >= context_.endpoints.body_bytes_max &&
-           is_direct_ && may_cancel_ && transfer_.can_give_back();
+    return all > waiting_bytes_ && all >= context_.endpoints.body_bytes_max;
 }
 
 bool SourceGate::must_yield() const {

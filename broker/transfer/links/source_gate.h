@@ -48,8 +48,9 @@ public:
     /// Must be called several times per second, and after messages have moved.
     void update();
 
-    /// Returns whether the link should give its messages back (see kLinkChannel).
-    bool must_give_back() const;
+    /// Returns whether the link should give its messages back (see kLinkChannel). With
+    /// `meets_alarm`, this broker is the destination too, and blocks the link.
+    bool must_give_back(bool meets_alarm) const;
     /// Says why the link has been unable to consume for long, or returns an empty string.
     std::string obstacle() const;
 
@@ -79,6 +80,8 @@ private:
     Milliseconds since_{0};
     bool is_local_ = false;
     bool is_direct_ = false;
+    /// Another node leads the queue.
+    bool is_elsewhere_ = false;
     /// The queue is no stream, and outlives its consumer.
     bool may_cancel_ = false;
     bool asking_ = false;
