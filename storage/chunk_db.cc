@@ -232,7 +232,7 @@ public:
         if (!repairing_) set_auto_compactions(allowed);
     }
 
-    Result<bool> sweep() override;
+    Result<bool> sweep(bool is_thorough) override;
     std::vector<Path> tables() override;
     Result<void> repair() override;
     Result<void> link_to(const Path& dir) override;
@@ -360,12 +360,12 @@ rocksdb::ColumnFamilyOptions ChunkDbOfRocks::family_options(Space space) {
     return options;
 }
 
-Result<bool> ChunkDbOfRocks::sweep() {
+Result<bool> ChunkDbOfRocks::sweep(bool is_thorough) {
     const std::lock_guard no_repair(compaction_mutex_);
     // A failure does not keep the other key space from freeing space.
     Result<bool> outcome = true;
     for (TableSweeper& sweeper : sweepers_) {
-        const rocksdb::Status status = sweeper.sweep();
+        const rocksdb::Status status = sweeper.sweep(is_thorough);
         if (status.ok() || outcome.has_error()) continue;
         outcome = status.IsAborted() ? Result<bool>(false) : to_error(status, options_.dir);
     }

@@ -109,7 +109,8 @@ public:
     virtual Result<void> compact(Space space, ByteView lower, ByteView upper) = 0;
     /// Rewrites the tables of which a large share is dead (table_sweeper.h), which may take long.
     /// Returns false if some were busy, and `no_space` or `corrupt` at the first one that fails.
-    virtual Result<bool> sweep() = 0;
+    /// A thorough sweep rewrites a table for any dead share.
+    virtual Result<bool> sweep(bool is_thorough) = 0;
     /// As Options::compacts_itself, from now on. Any thread; costs something only where it is a change.
     virtual void let_compact_itself(bool allowed) = 0;
     /// Makes a directory on the same file system with links to all of its tables, as they are together. It can be opened, and copied.

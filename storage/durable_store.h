@@ -170,6 +170,9 @@ public:
     /// Frees a little reserved space for another file of the data directory. Returns false if no
     /// reserve is left. It may block, and any thread may call it.
     virtual bool release_reserve() { return false; }
+    /// Starts to free the space of all settled messages, even where that takes many writes. Any
+    /// thread may call it.
+    virtual void free_space() {}
     /// Returns the memory of the store's caches. It does not block.
     virtual std::uint64_t memory_bytes() const { return 0; }
     /// Any thread may call it.

@@ -375,6 +375,15 @@ void RocksStore::reclaim(QueueUid queue, Seq floor) {
     reclaimer_wake_.notify_one();
 }
 
+void RocksStore::free_space() {
+    if (cold_ == nullptr) return;
+    const Lock lock(mutex_);
+    space_snapshot_ = SpaceSnapshot::needed;
+    sweep_due_ = sweep_is_thorough_ = true;
+    retirer_wake_.notify_one();
+    reclaimer_wake_.notify_one();
+}
+
 void RocksStore::begin_close() {
     const Lock lock(mutex_);
     closing_ = true;

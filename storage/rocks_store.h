@@ -51,6 +51,7 @@ public:
     void drop_page(PageId id) override { scratch_.drop(id); }
     bool is_full() const override;
     bool release_reserve() override;
+    void free_space() override;
     std::uint64_t memory_bytes() const override;
     StoreHealth health() const override;
     void repair(std::function<void(Result<void>)> done) override {
@@ -132,7 +133,7 @@ private:
     std::map<QueueUid, Reclaim> ready_reclaims();
     void publish_floors(const std::map<QueueUid, Reclaim>& ready);
     /// Frees the space of settled messages, and asks for another sweep if this one is incomplete.
-    Result<void> sweep();
+    Result<void> sweep(bool is_thorough);
     /// Passes the deleted queues that have no chunks left to forget_gone().
     Result<void> find_gone();
 
@@ -197,6 +198,11 @@ private:
     bool compaction_failed_ = false;
     /// Tables may have become due since the last sweep.
     bool sweep_due_ = false;
+    /// The next sweep rewrites every table that has dead entries.
+    bool sweep_is_thorough_ = false;
+    /// free_space() needs a snapshot, because only that tells all that is settled or deleted.
+    enum class SpaceSnapshot : std::uint8_t { none, needed, requested };
+    SpaceSnapshot space_snapshot_ = SpaceSnapshot::none;
     /// The retirer should make the ballast larger.
     bool ballast_grows_ = false;
     Lsn applied_;

@@ -92,7 +92,10 @@ std::optional<Lsn> RocksStore::next_target() const {
     if (wanted_) return std::nullopt;
     const Lsn durable = journal_.durable();
     if (early_ > applied_ && early_ <= durable) return early_;
-    return journal_.log().target_of_retirement();
+    const std::optional<Lsn> target = journal_.log().target_of_retirement();
+    // One commit is enough to get a snapshot, and more would need space.
+    const bool needs_snapshot = space_snapshot_ == SpaceSnapshot::needed && applied_ < durable;
+    return !target && needs_snapshot ? Lsn{applied_.value() + 1} : target;
 }
 
 bool RocksStore::can_retire() const { return provided_ && provided_->as_of <= journal_.durable(); }
@@ -118,6 +121,8 @@ Result<void> RocksStore::run_retirer() {
             // A segment that was sealed after all of it had been retired.
             const bool retired_before = target <= applied_;
             if (!retired_before) wanted_ = target;
+            if (!retired_before && space_snapshot_ == SpaceSnapshot::needed)
+                space_snapshot_ = SpaceSnapshot::requested;
             lock.unlock();
             if (retired_before) {
                 journal_.log().recycle(target);
@@ -137,6 +142,10 @@ Result<void> RocksStore::run_retirer() {
         applied_ = target;
         wanted_.reset();
         sweep_due_ = true;
+        if (space_snapshot_ == SpaceSnapshot::requested) {
+            space_snapshot_ = SpaceSnapshot::none;
+            sweep_is_thorough_ = true;
+        }
         reclaimer_wake_.notify_one();
         lock.unlock();
         {
@@ -330,6 +339,7 @@ Result<void> RocksStore::run_reclaimer() {
     for (;;) {
         std::map<QueueUid, Reclaim> ready;
         bool compacts = true;
+        bool is_thorough = false;
         {
             Lock lock(mutex_);
             reclaimer_wake_.wait(lock, [&] {
@@ -340,6 +350,7 @@ Result<void> RocksStore::run_reclaimer() {
             // It would take what room there is, again and again.
             compacts = !std::exchange(compaction_failed_, false);
             sweep_due_ = false;
+            is_thorough = std::exchange(sweep_is_thorough_, false);
             for (const auto& [queue, reclaim] : ready) {
                 reclaims_.erase(queue);
                 if (reclaim.deleted) deleted_.insert(queue);
@@ -347,7 +358,7 @@ Result<void> RocksStore::run_reclaimer() {
         }
         const Milliseconds begin = now();
         if (!ready.empty()) publish_floors(ready);
-        LVT_TRY(sweep());
+        LVT_TRY(sweep(is_thorough));
         LVT_TRY(find_gone());
         cold_.load()->let_compact_itself(compacts && compaction_fits(cold_bytes()));
         const Milliseconds pause = std::max(kReclaimInterval, (now() - begin) * kReclaimShare);
@@ -381,8 +392,8 @@ void RocksStore::publish_floors(const std::map<QueueUid, Reclaim>& ready) {
     cold_.load()->set_live(live);
 }
 
-Result<void> RocksStore::sweep() {
-    const Result<bool> swept = cold_.load()->sweep();
+Result<void> RocksStore::sweep(bool is_thorough) {
+    const Result<bool> swept = cold_.load()->sweep(is_thorough);
     if (swept.has_value() && *swept) return {};
     if (swept.has_error()) {
         // ChunkDb has reported a full disk to on_error, which releases ballast for the next try.
@@ -392,6 +403,7 @@ Result<void> RocksStore::sweep() {
     }
     const Lock lock(mutex_);
     sweep_due_ = true;
+    sweep_is_thorough_ = sweep_is_thorough_ || is_thorough;
     return {};
 }
 

@@ -17,6 +17,8 @@ constexpr const char* kLinks = "copying";
 constexpr const char* kMark = "copied";
 /// This is the second line of that file after a salvage. Earlier versions read only the first.
 constexpr std::string_view kSalvagedLine = "salvaged\n";
+/// The file has this text until the copy is complete.
+constexpr std::string_view kUnfinishedLine = "unfinished\n";
 constexpr std::uint64_t kMarkBytesMax = 64;
 constexpr std::size_t kCopyStepBytes = 1024 * 1024;
 constexpr std::uint64_t kSegmentBytes = 64ull << 20;
@@ -53,7 +55,7 @@ Result<void> StoreCopy::begin() {
                 "' is there): a copy needs a directory of its own"};
     }
     begun_ = true;
-    return {};
+    return store_file(fs_, places_.target / kMark, kUnfinishedLine);
 }
 
 Result<void> StoreCopy::add_chunks(ChunkDb& db) {
@@ -111,10 +113,9 @@ Result<void> StoreCopy::add_commits(SegmentLog& log, Commits commits) {
 }
 
 Result<void> StoreCopy::finish() {
-    LVT_TRY(store_file(fs_, places_.target / kMark, std::to_string(last_.value()) + "\n"));
-    // The FORMAT file comes last, because the directory is not a store without it.
     LVT_TRY(copy_file(places_.data_dir / "FORMAT", places_.target / "FORMAT"));
     LVT_TRY(fs_.sync_directory(places_.target));
+    LVT_TRY(store_file(fs_, places_.target / kMark, std::to_string(last_.value()) + "\n"));
     if (places_.target.has_parent_path()) LVT_TRY(fs_.sync_directory(places_.target.parent_path()));
     finished_ = true;
     return {};
@@ -127,6 +128,10 @@ Result<std::optional<Lsn>> StoreCopy::copied_up_to(Fs& fs, const Path& data_dir)
     if (!*mark) return std::optional<Lsn>();
     std::uint64_t last = 0;
     const Bytes& text = **mark;
+    if (text == kUnfinishedLine)
+        return Error{
+            ErrorKind::invalid,
+            data_dir.string() + " is what an interrupted backup has left; use a complete one"};
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), last);
     if (error != std::errc() || end == text.data() || *end != '\n')
         return Error{ErrorKind::corrupt, path.string() + " does not hold a number"};

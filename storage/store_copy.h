@@ -40,7 +40,8 @@ public:
     /// The copy is durable on return.
     Result<void> finish();
 
-    /// If the directory is a copy, returns the last commit that the original node wrote.
+    /// If the directory is a copy, returns the last commit that the original node wrote. It fails
+    /// with `invalid` if the copy was interrupted.
     static Result<std::optional<Lsn>> copied_up_to(Fs& fs, const Path& data_dir);
     /// Returns true if the directory is a copy whose group entries may hold what its other entries
     /// lack. Every copy is one until mark_salvaged().

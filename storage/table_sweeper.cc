@@ -130,9 +130,9 @@ std::shared_ptr<rocksdb::TablePropertiesCollectorFactory> make_table_sampler(
     return std::make_shared<TableSamplerFactory>(of);
 }
 
-rocksdb::Status TableSweeper::sweep() {
+rocksdb::Status TableSweeper::sweep(bool is_thorough) {
     rocksdb::Status outcome;
-    for (const DueTable& due : find_due_tables()) {
+    for (const DueTable& due : find_due_tables(is_thorough)) {
         rocksdb::Status status = rewrite(due.file);
         if (status.ok()) continue;
         // RocksDB reports a table that a compaction has replaced as an invalid argument.
@@ -147,7 +147,7 @@ rocksdb::Status TableSweeper::sweep() {
     return outcome;
 }
 
-std::vector<TableSweeper::DueTable> TableSweeper::find_due_tables() {
+std::vector<TableSweeper::DueTable> TableSweeper::find_due_tables(bool is_thorough) {
     std::vector<rocksdb::LiveFileMetaData> files;
     db_.GetLiveFilesMetaData(&files);
     // The index is taken afterwards, so that it knows every queue in these tables.
@@ -167,7 +167,10 @@ std::vector<TableSweeper::DueTable> TableSweeper::find_due_tables() {
         const auto dead =
             static_cast<std::size_t>(std::ranges::count_if(table.samples, &Sample::is_dead));
         const std::uint64_t live_bytes = file.size * (all - dead) / all;
-        if (dead * kDeadSampleShare >= all) due.push_back({live_bytes, std::move(file)});
+        // A table of an earlier version is rewritten once, which gives it samples.
+        const bool is_due = dead * kDeadSampleShare >= all || (is_thorough && dead > 0) ||
+                            (table.lacks_samples && has_ample_room_for(file));
+        if (is_due) due.push_back({live_bytes, std::move(file)});
     }
     std::ranges::sort(due, {}, &DueTable::live_bytes);
     return due;
@@ -182,8 +185,15 @@ std::optional<TableSweeper::Table> TableSweeper::load(const rocksdb::LiveFileMet
     Table table;
     table.samples = decode_samples(reader.GetTableProperties()->user_collected_properties);
     // Versions up to 0.4.0 wrote no samples. The keys at both ends of the table take their place.
-    if (table.samples.empty()) table.samples = {{file.smallestkey, {}}, {file.largestkey, {}}};
+    table.lacks_samples = table.samples.empty();
+    if (table.lacks_samples) table.samples = {{file.smallestkey, {}}, {file.largestkey, {}}};
     return table;
+}
+
+bool TableSweeper::has_ample_room_for(const rocksdb::LiveFileMetaData& file) const {
+    std::uint64_t free_bytes = 0;
+    return db_.GetEnv()->GetFreeSpace(file.directory, &free_bytes).ok() &&
+           free_bytes >= 2 * file.size;
 }
 
 void TableSweeper::update(Sample& sample, const LiveIndex& live) {

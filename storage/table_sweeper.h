@@ -39,11 +39,14 @@ public:
     /// Rewrites the tables that are due, starting with those that need the least free space. It
     /// returns `Aborted` if a compaction has taken one of them, so that the caller must try again.
     /// A damaged table is reported once and then left alone.
-    rocksdb::Status sweep();
+    /// In a thorough sweep, any dead share makes a table due.
+    rocksdb::Status sweep(bool is_thorough);
 
 private:
     struct Table {
         std::vector<Sample> samples;
+        /// An earlier version has written the table, so `samples` has only its two ends.
+        bool lacks_samples = false;
         bool is_damaged = false;
     };
     struct DueTable {
@@ -51,9 +54,10 @@ private:
         rocksdb::LiveFileMetaData file;
     };
 
-    std::vector<DueTable> find_due_tables();
+    std::vector<DueTable> find_due_tables(bool is_thorough);
     /// Returns nothing if the table cannot be opened.
     std::optional<Table> load(const rocksdb::LiveFileMetaData& file) const;
+    bool has_ample_room_for(const rocksdb::LiveFileMetaData& file) const;
     void update(Sample& sample, const LiveIndex& live);
     rocksdb::Status rewrite(const rocksdb::LiveFileMetaData& file);
 

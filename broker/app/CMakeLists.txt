@@ -44,6 +44,7 @@ add_library(leveret_app STATIC
     cluster/replica_guard.cc
     control/damage_control.cc
     node/queue_rescue.cc
+    node/space_relief.cc
     node/storage_watch.cc
     node/set_aside.cc
     control/diagnostic_control.cc

@@ -2,6 +2,7 @@
 
 #include "broker/app/node/data_directory.h"
 #include "broker/app/node/set_aside.h"
+#include "broker/app/node/space_relief.h"
 #include "broker/app/services/service_list.h"
 #include "broker/config/host/data_dir.h"
 #include "broker/session/connection.h"
@@ -81,7 +82,8 @@ void Application::make_watch() {
         if (node_.member) return node_.member->report_alarm(alarm);
         node_.thread->call([alarm](Core& core, Time now) { core.on_alarm(alarm, now); });
     };
-    hooks.on_second = [this] {
+    hooks.on_second = [this, relief = SpaceRelief()]() mutable {
+        if (node_.store) relief.check(*node_.core, *node_.store);
         node_.clients.bodies().look();
         if (node_.member) return node_.member->check_storage();
         if (node_.storage_watch) node_.storage_watch->check(node_.clock.now().monotonic);

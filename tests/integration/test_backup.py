@@ -95,6 +95,27 @@ class BackupTest(unittest.TestCase):
             backup.join(0.001)
         self.assertEqual(0, self.broker.stop())
 
+    def test_an_interrupted_copy_does_not_open(self):
+        channel = open_channel(self.broker)
+        channel.queue_declare("large", durable=True)
+        channel.confirm_delivery()
+        for _ in range(40):
+            channel.basic_publish("", "large", b"x" * (1 << 20), PERSISTENT)
+        target = self.directory / "copy"
+        backup = threading.Thread(target=back_up, args=(self.broker.data_dir, target))
+        backup.start()
+        while backup.is_alive() and not (target / "copied").exists():
+            backup.join(0.001)
+        self.broker.kill()
+        backup.join()
+        if (target / "copied").read_text() != "unfinished\n":
+            self.skipTest("the backup was faster than the kill")
+        done = subprocess.run([LEVERET, "serve", "--isolated", "--data-dir", target, "--set",
+                               "listeners.tcp.default=127.0.0.1:0"],
+                              capture_output=True, text=True, timeout=60)
+        self.assertEqual(78, done.returncode)
+        self.assertIn("interrupted backup", done.stderr)
+
     def test_a_copy_holds_what_was_confirmed(self):
         channel = open_channel(self.broker)
         channel.queue_declare("numbers", durable=True)

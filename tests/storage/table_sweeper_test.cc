@@ -61,10 +61,10 @@ protected:
         ASSERT_TRUE(db_->flush().has_value());
     }
     /// Sweeps with these states, and returns the size of the tables that this has written.
-    std::uint64_t sweep(const std::vector<QueueState>& queues) {
+    std::uint64_t sweep(const std::vector<QueueState>& queues, bool is_thorough = false) {
         const std::vector<Path> before = db_->tables();
         db_->set_live(std::make_shared<LiveIndex>(queues));
-        EXPECT_TRUE(db_->sweep().value());
+        EXPECT_TRUE(db_->sweep(is_thorough).value());
         std::uint64_t written = 0;
         for (const Path& table : db_->tables())
             if (std::ranges::count(before, table) == 0) written += fs_.content(table).size();
@@ -110,6 +110,14 @@ TEST_F(TableSweeperTest, SpaceBehindAnUnsettledMessageIsFreedAfterARestart) {
     EXPECT_EQ(entries(Space::messages), (kCount - 80) / 2);
 }
 
+TEST_F(TableSweeperTest, OnlyAThoroughSweepFreesASmallShare) {
+    write_chunks(kFirst, 1);
+    const QueueState state{.queue = kFirst, .floor = 1 + kCount / 8};
+    EXPECT_EQ(sweep({state}), 0u);
+    EXPECT_GT(sweep({state}, true), 0u);
+    EXPECT_EQ(sweep({state}, true), 0u);
+}
+
 TEST_F(TableSweeperTest, ATableWhoseChunksAllHaveALiveMessageIsNotRewritten) {
     write_chunks(kFirst, 1);
     QueueState state{.queue = kFirst};
@@ -146,7 +154,7 @@ TEST_F(TableSweeperTest, ARewriteWithoutSpaceLosesNothingAndSucceedsLater) {
     fs_.set_capacity(fs_.used_bytes() + kSize);
     const std::vector<QueueState> half{{.queue = kFirst, .floor = 1 + kCount / 2}};
     db_->set_live(std::make_shared<LiveIndex>(half));
-    const Result<bool> refused = db_->sweep();
+    const Result<bool> refused = db_->sweep(false);
     ASSERT_TRUE(refused.has_error());
     EXPECT_EQ(refused.error().kind, ErrorKind::no_space);
     EXPECT_EQ(entries(Space::messages), kCount / 2);
