@@ -1,6 +1,7 @@
 """A shovel in a cluster has one owner, which moves at a failure and stops when it is cut off."""
 
 import json
+import time
 from types import SimpleNamespace
 
 import pika
@@ -141,6 +142,55 @@ class OwnQueues(OperateCase):
         arrived = set()
         while arrived != {"odd", "known", "later"}:
             arrived.update(bodies(channel, "out", 1))
+
+
+class SourceAtAnotherNode(OperateCase):
+    """A shovel with a full destination waits with a large message of another node's queue."""
+
+    BODY = bytes(200_000)
+
+    def start_waiting_shovel(self, arguments):
+        members = self.cluster(replicate="durable")
+        self.node = members.nodes[0]
+        self.ctl(self.node, "set_policy", "full", "^out$",
+                 '{"max-length": 0, "overflow": "reject-publish"}')
+        self.ctl(self.node, "set_parameter", "shovel", "s", json.dumps({
+            "src-uri": "amqp://", "src-queue": "in", "src-predeclared": True,
+            "dest-uri": "amqp://", "dest-queue": "out", "reconnect-delay": 0.2}))
+        await_true(lambda: "no queue" in str(self.status()), self.status, 0.2)
+        other = next(node for node in members.nodes
+                     if not self.status()["node"].startswith(node.name + "@"))
+        connection = connect(other)
+        self.addCleanup(hang_up, connection)
+        self.channel = connection.channel()
+        self.channel.confirm_delivery()
+        self.channel.queue_declare("in", durable=True, arguments=arguments)
+        self.channel.basic_publish("", "in", self.BODY, PERSISTENT)
+        await_true(lambda: "is nacked" in str(self.status()), self.status, 0.2)
+
+    def status(self):
+        return json.loads(self.ctl(self.node, "shovel_status", "--formatter", "json"))[0]
+
+    def await_depth(self, queue, count):
+        def depth():
+            return self.channel.queue_declare(queue, passive=True).method.message_count
+        await_true(lambda: depth() == count, lambda: f"{queue} has {depth()}: {self.status()}")
+
+    def test_a_later_message_is_not_taken_for_one_that_was_given_back_and_purged(self):
+        self.start_waiting_shovel({})
+        self.await_depth("in", 1)
+        self.channel.queue_purge("in")
+        self.ctl(self.node, "clear_policy", "full")
+        self.await_depth("out", 1)
+        await_true(lambda: self.channel.queue_declare("in", passive=True).method.consumer_count,
+                   self.status)
+        self.channel.basic_publish("", "in", self.BODY, PERSISTENT)
+        self.await_depth("out", 2)
+
+    def test_messages_are_not_given_back_to_a_queue_that_would_drop_them(self):
+        self.start_waiting_shovel({"x-max-length": 1})
+        time.sleep(2)  # A shovel gives its messages back after one second.
+        self.assertEqual(0, self.channel.queue_declare("in", passive=True).method.message_count)
 
 
 class Upgrade(OperateCase):

@@ -132,6 +132,10 @@ public:
     bool is_waiting() const;
     /// Returns whether the source has all held messages, and would send no further one.
     bool can_give_back() const;
+    /// Returns whether a held message has an expiration of its own.
+    bool holds_expiring() const;
+    /// Reports that the source's queue is empty, so it will not deliver a confirmed probe again.
+    void forget_passed_probes() { passed_probes_.clear(); }
     bool is_paused() const { return paused_; }
     bool is_suspended() const { return suspended_; }
     /// Returns the size of the largest body that has arrived or waited since the last call. Those

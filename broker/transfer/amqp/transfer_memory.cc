@@ -2,6 +2,7 @@
 // move the bodies of a waiting transfer to disk and back.
 #include "broker/transfer/amqp/carried_message.h"
 #include "broker/transfer/amqp/transfer.h"
+#include "protocol/amqp/properties.h"
 
 #include <fmt/format.h>
 
@@ -120,6 +121,12 @@ void Transfer::drop_unreadable() {
 bool Transfer::can_give_back() const {
     return source_ && held_back_ && options_.ack_mode != AckMode::no_ack &&
            !subscription_.is_exclusive && !progress_.offset;
+}
+
+bool Transfer::holds_expiring() const {
+    return std::ranges::any_of(held_, [](const Held& one) {
+        return amqp::Properties(one.message.properties).expiration().has_value();
+    });
 }
 
 void Transfer::give_back() {

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 namespace lvt::broker {
@@ -27,6 +28,8 @@ struct GatedQueue {
     bool may_cancel = false;
     bool needs_no_turn = false;
     bool is_elsewhere = false;
+    bool may_discard = false;
+    bool is_empty = false;
 };
 
 GatedQueue gated_queue(const Topology& topology, ByteView vhost_name, ByteView name) {
@@ -35,10 +38,14 @@ GatedQueue gated_queue(const Topology& topology, ByteView vhost_name, ByteView n
     // A link without a consumer would not notice that its stream is replaced.
     if (!entry || entry->settings.type == QueueType::stream) return {false, true};
     const Queue* const queue = entry->here.get();
+    const QueueSettings& settings = entry->settings;
     return {
         !entry->auto_delete,
         queue && queue->order.ready_body_bytes() <= queue->order.ready() * kSmallMessageBytes,
-        queue == nullptr};
+        queue == nullptr,
+        settings.message_ttl_ms ||
+            (settings.has_length_limit() && settings.overflow == Overflow::drop_head),
+        queue && queue->order.ready() == 0};
 }
 
 }  // namespace
@@ -64,7 +71,9 @@ void SourceGate::inspect() {
         if (alive.expired()) return;
         may_cancel_ = queue.may_cancel;
         is_elsewhere_ = queue.is_elsewhere;
+        may_discard_ = queue.may_discard;
         if (state_ != State::counting) return;
+        if (queue.is_empty) transfer_.forget_passed_probes();
         // Small messages need no turn, so stalled links with large ones cannot hold them up.
         queue.needs_no_turn ? enter(State::open) : count();
     };
@@ -104,6 +113,7 @@ void SourceGate::on_count(std::uint64_t messages) {
         return reconnect_();
     }
     if (state_ != State::counting) return;
+    if (messages == 0) transfer_.forget_passed_probes();
     enter(messages > 0 ? State::waiting : State::open);
     admit_next();
 }
@@ -162,11 +172,19 @@ void SourceGate::charge(std::uint64_t bytes, bool waits) {
 bool SourceGate::must_give_back(bool meets_alarm) const {
     if (waiting_bytes_ == 0 || !is_direct_ || !may_cancel_ || !transfer_.can_give_back())
         return false;
+    // A TTL or a length limit spares a message only while the link has it, so that is given back last.
+    const bool is_last_resort = may_discard_ || transfer_.holds_expiring();
     // This node does not know what the links of other nodes take from the queue's leader.
-    if (is_elsewhere_ || meets_alarm) return true;
+    if (meets_alarm || (is_elsewhere_ && !is_last_resort)) return true;
     const SourceTurns& turns = context_.source_turns;
+    if (is_last_resort) return turns.waiting_bytes >= waiting_bytes_max();
     const std::uint64_t all = turns.loaded_bytes + turns.waiting_bytes;
     return all > waiting_bytes_ && all >= context_.endpoints.body_bytes_max;
+}
+
+std::uint64_t SourceGate::waiting_bytes_max() const {
+    const std::uint64_t limit = context_.endpoints.body_bytes_max;
+    return std::max(limit, 2 * limit);  // The product overflows if there is no limit.
 }
 
 bool SourceGate::must_yield() const {
@@ -182,6 +200,8 @@ void SourceGate::admit_next() {
     const SourceTurns& turns = context_.source_turns;
     if (turns.probing || turns.waiting.empty()) return;
     SourceGate& next = *turns.waiting.front();
+    // Some waiting links cannot give their messages back.
+    if (turns.waiting_bytes - next.waiting_bytes_ >= waiting_bytes_max()) return;
     if (turns.loaded_bytes - next.loaded_bytes_ < context_.endpoints.body_bytes_max)
         next.enter(State::probing);
 }

@@ -65,6 +65,8 @@ private:
     void enter(State state);
     void weigh();
     void charge(std::uint64_t bytes, bool waits);
+    /// Returns how much the queues may keep in memory for waiting links.
+    std::uint64_t waiting_bytes_max() const;
     bool must_yield() const;
     void admit_next();
 
@@ -82,6 +84,8 @@ private:
     bool is_direct_ = false;
     /// Another node leads the queue.
     bool is_elsewhere_ = false;
+    /// The queue has a TTL, or drops its head when it is full.
+    bool may_discard_ = false;
     /// The queue is no stream, and outlives its consumer.
     bool may_cancel_ = false;
     bool asking_ = false;
