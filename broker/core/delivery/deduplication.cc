@@ -87,18 +87,23 @@ void evict_from_largest(CoreContext& core) {
         evict_while(core, *core.topology.find_queue(*uid), 1, [](const FilterId&) { return true; });
 }
 
+/// Returns true if the caches have more than the eighth of the memory for keys that is theirs.
+bool caches_exceed_share(const CoreContext& core) {
+    return core.ids.cached_bytes() > core.pinned.key_bytes_max() / 8;
+}
+
 /// The queues that this node leads can always have an eighth of the memory for keys, because it
-/// cannot evict the IDs of replicas.
-bool id_fits(const CoreContext& core) {
-    return core.pinned.keys_fit(kIdBytes) ||
-           core.key_bytes - core.ids.replica_bytes() + kIdBytes <= core.pinned.key_bytes_max() / 8;
+/// cannot evict the IDs of replicas. So can the caches, because a backlog's IDs cannot be evicted.
+bool id_fits(const CoreContext& core, const Queue& queue) {
+    const std::uint64_t of_led = core.key_bytes - core.ids.replica_bytes();
+    return core.pinned.keys_fit(kIdBytes) || of_led + kIdBytes <= core.pinned.key_bytes_max() / 8 ||
+           (caches_ids(queue.entry.settings) && !caches_exceed_share(core));
 }
 
 /// Caches leave a quarter of the memory for keys free, for tables and for the queues of other
 /// leaders, unless they have less than an eighth themselves.
 bool must_trim(const CoreContext& core) {
-    const std::uint64_t most = core.pinned.key_bytes_max();
-    return core.ids.cached_bytes() > most / 8 && !core.pinned.keys_fit(most / 4);
+    return caches_exceed_share(core) && !core.pinned.keys_fit(core.pinned.key_bytes_max() / 4);
 }
 
 void trim_caches_by(CoreContext& core, std::size_t most) {
@@ -188,7 +193,8 @@ Screening screen(const CoreContext& core, const Queue& queue, const Message& mes
         // An ID that ends with its message passes to the new one.
         if (is_cached) return {};
     }
-    if (id_fits(core) || core.ids.largest_led_cache()) return {Screening::Verdict::accept, id->key};
+    if (id_fits(core, queue) || (caches_exceed_share(core) && core.ids.largest_led_cache()))
+        return {Screening::Verdict::accept, id->key};
     return {
         can_be_nacked(message) ? Screening::Verdict::no_memory : Screening::Verdict::accept, {}};
 }
@@ -211,7 +217,7 @@ void remember_id(
         return oldest.has_expired(core.wall_ms());
     });
     trim_caches_by(core, kEvictedPerId);
-    if (!id_fits(core)) evict_from_largest(core);
+    if (!id_fits(core, queue) && caches_exceed_share(core)) evict_from_largest(core);
     if (!caches_ids(settings))
         return add_filter_id(core, queue, {key, queue.order.next_seq() - 1, 0}, message);
     const FilterId id{key, filter.next_number(), id_end_ms(core, queue, message)};

@@ -51,6 +51,19 @@ TEST(Deduplication, TheLargestCacheMakesRoomForOtherQueues) {
     }
 }
 
+TEST(Deduplication, ABacklogLeavesTheCachesTheirShare) {
+    SimBroker broker(with_little_memory_for_ids());
+    SimClient& client = confirming_client(broker);
+    declare_q(client, caching());
+    declare_q(client, deduplicating(), true, "backlog");
+    publish_ids(client, numbers(0, 20));
+    for (const Bytes& id : numbers(0, 600)) client.publish_with(1, "", "backlog", with_id(id), id);
+    (void)client.take_all();
+    EXPECT_LT(broker.queue("backlog").messages_ready, 512u);
+    publish_ids(client, numbers(0, 40));
+    EXPECT_EQ(take_q(client), numbers(0, 40));
+}
+
 TEST(Deduplication, AMovedOrDelayedMessageNeedsNoRoomForItsId) {
     SimBroker broker(with_little_memory_for_ids());
     SimClient& client = confirming_client(broker);
