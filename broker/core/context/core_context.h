@@ -10,6 +10,7 @@
 #include "broker/core/commit/waiters.h"
 #include "broker/core/context/core_observer.h"
 #include "broker/core/context/event_log.h"
+#include "broker/core/context/freed_ids.h"
 #include "broker/core/context/message_clock.h"
 #include "broker/core/context/pinned_memory.h"
 #include "broker/core/context/turn_work.h"
@@ -86,6 +87,7 @@ struct CoreContext {
     std::uint64_t key_bytes = 0;
     /// It must outlive the queues.
     IdAccounts ids{key_bytes};
+    FreedIds freed_ids;
     /// These are hashes of the warnings about ignored arguments that have been logged.
     std::set<std::size_t> logged_warnings;
     StorageFindings findings;

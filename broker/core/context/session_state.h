@@ -5,6 +5,7 @@
 #include "broker/core/api/message_stats.h"
 #include "broker/core/api/turn.h"
 #include "broker/core/commit/commit_builder.h"
+#include "broker/core/context/freed_ids.h"
 #include "broker/core/peer/remote_peers.h"
 #include "broker/core/queue/consumer.h"
 #include "broker/core/topology/route_cache.h"
@@ -31,13 +32,7 @@ struct TransactedPublish {
     std::vector<storage::QueueUid> pinned;
 };
 
-/// The deduplication ID of an unacknowledged message. See delivery/successors.h.
-struct HeldId {
-    storage::QueueUid queue;
-    DeduplicationKey key{};
-
-    auto operator<=>(const HeldId&) const = default;
-};
+/// The IDs of a channel's unacknowledged messages. See delivery/successors.h.
 using HeldIds = std::map<std::pair<ConsumerSlot, DeliveryIndex>, HeldId>;
 
 /// What a channel does at tx.commit, each kind in the order in which it came.

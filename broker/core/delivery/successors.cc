@@ -20,6 +20,20 @@ void forget_ids_before(HeldIds& ids, ConsumerSlot slot, DeliveryIndex end) {
     ids.erase(ids.lower_bound({slot, 0}), ids.lower_bound({slot, end}));
 }
 
+/// Calls `take(const HeldId&)` with the message's ID in each queue of the route that has one for it.
+/// Returns true if any call does.
+template <class Take>
+bool take_any_id(const Route& route, const Message& message, Take take) {
+    bool any = false;
+    const auto check = [&](const QueueEntry& queue) {
+        const std::optional<DeduplicationKey> key = deduplication_key(queue.settings, message);
+        if (key && take(HeldId{queue.uid, *key})) any = true;
+    };
+    for (const Queue* const queue : route.queues) check(queue->entry);
+    for (const QueueEntry* const queue : route.elsewhere) check(*queue);
+    return any;
+}
+
 }  // namespace
 
 void hold_id(
@@ -32,9 +46,12 @@ void hold_id(
     (*channel.held_ids)[{slot, index}] = {queue.uid, *key};
 }
 
-void forget_settled_ids(ChannelState& channel, const Settle& command) {
+void forget_settled_ids(CoreContext& core, ChannelState& channel, const Settle& command) {
     if (!channel.held_ids) return;
     const auto [first, end] = ids_settled_by(*channel.held_ids, command);
+    if (core.clustered() && command.outcome != Outcome::requeue) {
+        for (auto at = first; at != end; ++at) core.freed_ids.add(at->second, core.now.monotonic);
+    }
     channel.held_ids->erase(first, end);
 }
 
@@ -77,13 +94,14 @@ void note_announced_settle(ChannelState& channel, const AnnounceSettle& command)
 
 void mark_successor(std::set<HeldId>& ending, const Route& route, MessagePtr& message) {
     if (message->provenance() == Provenance::moved) return;
-    const auto check = [&](const QueueEntry& queue) {
-        const std::optional<DeduplicationKey> key = deduplication_key(queue.settings, *message);
-        if (key && ending.erase({queue.uid, *key}) > 0)
-            message.mutable_get()->set_provenance(Provenance::successor);
-    };
-    for (const Queue* const queue : route.queues) check(queue->entry);
-    for (const QueueEntry* const queue : route.elsewhere) check(*queue);
+    if (take_any_id(route, *message, [&](const HeldId& id) { return ending.erase(id) > 0; }))
+        message.mutable_get()->set_provenance(Provenance::successor);
+}
+
+bool takes_freed_id(CoreContext& core, const Route& route, const Message& message) {
+    return take_any_id(route, message, [&](const HeldId& id) {
+        return core.freed_ids.take(id, core.now.monotonic);
+    });
 }
 
 }  // namespace lvt::broker

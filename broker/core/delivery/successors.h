@@ -4,8 +4,12 @@
 //
 // So the client's node remembers the IDs of a channel's unacknowledged messages, and marks the
 // successor. The mark travels with the message to whichever node leads the queue.
+//
+// A publish that follows an ack outside a transaction needs the mark only if a failover retries it.
+// It may come from any of the node's channels, so the node also remembers the IDs that were freed.
 #pragma once
 
+#include "broker/core/context/core_context.h"
 #include "broker/core/context/session_state.h"
 
 #include <set>
@@ -16,7 +20,7 @@ namespace lvt::broker {
 void hold_id(
     ChannelState& channel, ConsumerSlot slot, DeliveryIndex index, const QueueEntry& queue,
     const Message& message);
-void forget_settled_ids(ChannelState& channel, const Settle& command);
+void forget_settled_ids(CoreContext& core, ChannelState& channel, const Settle& command);
 /// Must be called before the slot gets a new consumer.
 void forget_ids_of_slot(ChannelState& channel, ConsumerSlot slot);
 /// Forgets the IDs of the deliveries that basic.recover has requeued.
@@ -29,5 +33,7 @@ void note_announced_settle(ChannelState& channel, const AnnounceSettle& command)
 /// Marks the message if a queue of its route has one of `ending` for it, and removes that ID,
 /// because a second message with it is a duplicate of the first.
 void mark_successor(std::set<HeldId>& ending, const Route& route, MessagePtr& message);
+/// Returns true if the message is the first with an ID that a client of this node has just freed.
+bool takes_freed_id(CoreContext& core, const Route& route, const Message& message);
 
 }  // namespace lvt::broker

@@ -37,7 +37,7 @@ void Acks::perform(ChannelState& channel, Settle& command) {
 
 void Acks::settle(ChannelState& channel, const Settle& command) {
     if (channel.held_ids) [[unlikely]]
-        forget_settled_ids(channel, command);
+        forget_settled_ids(core_, channel, command);
     if (channel.remote && remote_.settle(channel, command)) return;
     Consumer* const consumer = channel.consumer(command.slot);
     if (consumer && consumer->cursor) return streams_.settle(*consumer, command);

@@ -9,6 +9,7 @@
 #include "broker/core/delivery/dead_letters.h"
 #include "broker/core/delivery/deduplication.h"
 #include "broker/core/delivery/enqueuer.h"
+#include "broker/core/delivery/successors.h"
 #include "broker/core/message/message_copy.h"
 #include "broker/core/remote/outbox.h"
 #include "broker/core/remote/publish_confirms.h"
@@ -79,7 +80,8 @@ bool RemotePublishes::publish(
     parts.message = std::move(command.message);
     parts.is_awaited = command.publish_seqno || transaction;
     parts.is_import = channel.session->moves_in();
-    parts.may_be_successor = channel.held_ids && !transaction;
+    parts.may_be_successor =
+        !core_.freed_ids.empty() && takes_freed_id(core_, route, *parts.message);
     const MessagePtr& message = parts.message;
     const Enqueued enqueued =
         enqueuer_.enqueue(route.queues, MessagePtr(message), Origin::publisher);

@@ -176,5 +176,24 @@ TEST_P(DeduplicatedMovesTest, ASuccessorSurvivesWhenItOvertakesItsAckInAFailover
     }
 }
 
+TEST_P(DeduplicatedMovesTest, ASuccessorFromAnotherConnectionSurvivesAFailoverOnce) {
+    upgrade();
+    declare_q(nodes.client(0), deduplicating());
+    publish_at(1, {"job"});
+    SimClient& worker = nodes.client(1);
+    SimClient& publisher = confirming_client(nodes.node(1));
+    ASSERT_TRUE(worker.get(1, "q", false));
+    nodes.stall(1, 0);
+    worker.ack(1, 1);
+    nodes.run();
+    send_job(publisher, "job", "next");
+    send_job(publisher, "job", "duplicate");
+    nodes.advance(Milliseconds{50});
+    nodes.crash(0);
+    nodes.unstall_all();
+    fail_over(0);
+    EXPECT_EQ(take_q(nodes.client(1)), IdList{"next"});
+}
+
 }  // namespace
 }  // namespace lvt::broker
