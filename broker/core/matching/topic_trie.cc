@@ -8,6 +8,7 @@
 #include <functional>
 #include <optional>
 #include <span>
+#include <unordered_set>
 
 namespace lvt::broker {
 
@@ -217,6 +218,18 @@ void TopicTrie::match(ByteView routing_key, std::vector<Destination>& out) const
     walk(routing_key);
     for (const Node* const node : walk_.here) node->destinations.append_to(out);
     root_->known->remember(routing_key, std::span(out).subspan(before));
+}
+
+std::size_t TopicTrie::match_any(std::span<const Bytes> keys, std::vector<Destination>& out) const {
+    std::unordered_set<const Node*> appended;
+    std::size_t examined = 0;
+    for (const Bytes& key : keys) {
+        walk(key);
+        examined += walk_.here.size();
+        for (const Node* const node : walk_.here)
+            if (appended.insert(node).second) node->destinations.append_to(out);
+    }
+    return examined;
 }
 
 }  // namespace lvt::broker

@@ -8,6 +8,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <span>
 #include <unordered_map>
 #include <vector>
 
@@ -23,6 +24,9 @@ public:
     void erase(ByteView pattern, Destination destination);
     /// Appends the destinations of every pattern that matches. One may appear more than once.
     void match(ByteView routing_key, std::vector<Destination>& out) const;
+    /// Does the same for several keys, but appends the destinations of each pattern only once.
+    /// Returns the number of patterns that it has examined.
+    std::size_t match_any(std::span<const Bytes> keys, std::vector<Destination>& out) const;
 
     /// Returns the memory of all nodes except the root. Patterns share the nodes of their prefixes.
     std::uint64_t memory_bytes() const { return memory_bytes_; }

@@ -121,6 +121,8 @@ std::size_t Exchange::match(
         case ExchangeType::direct:
         case ExchangeType::topic:
             match_key(message.routing_key(), out);
+            if (type_ == ExchangeType::topic && !more_keys.empty())
+                return 1 + more_keys.size() + topic_.match_any(more_keys, out);
             for (const Bytes& key : more_keys) match_key(key, out);
             return 1 + more_keys.size();
         case ExchangeType::federation_upstream:

@@ -27,6 +27,16 @@ TEST(TopicTrie, TreatsEmptyWordsAsRabbitMqDoes) {
     EXPECT_FALSE(matches("*.b", "a.a.b"));
 }
 
+TEST(TopicTrie, ManyKeysAppendEachPatternOnce) {
+    TopicTrie trie;
+    trie.insert("#", numbered(0));
+    trie.insert("b", numbered(1));
+    trie.insert("d", numbered(2));
+    std::vector<Destination> out;
+    trie.match_any(std::vector<Bytes>{"a", "b", "c"}, out);
+    EXPECT_EQ(out, (std::vector{numbered(0), numbered(1)}));
+}
+
 TEST(TopicTrie, WhatAKeyLedToIsForgottenWithEachChange) {
     TopicTrie trie;
     trie.insert("a.*", numbered(0));
