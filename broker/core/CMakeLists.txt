@@ -45,6 +45,7 @@ leveret_library(leveret_core CORE_HEADERS
         delivery/deduplication.cc
         delivery/direct_replies.cc
         delivery/leases.cc
+        delivery/message_ids.cc
         delivery/paging.cc
         delivery/queue_limits.cc
         delivery/requeue.cc

@@ -19,12 +19,12 @@ constexpr std::uint64_t kConsumerBytes = 2048;
 
 amqp::AmqpResult<void> PinnedMemory::check_definitions(std::uint64_t bytes) const {
     if (limit_ == 0 || bytes == 0) return {};
-    if (definition_bytes() + bytes <= limit_ - limit_ / 8 && total() + bytes <= limit_) return {};
+    if (definition_bytes() + bytes <= limit_ - limit_ / 8 && counted() + bytes <= limit_) return {};
     return refusal(bytes);
 }
 
 amqp::AmqpResult<void> PinnedMemory::check_configured_definitions(std::uint64_t bytes) const {
-    if (limit_ == 0 || bytes == 0 || total() + bytes <= 3 * limit_) return {};
+    if (limit_ == 0 || bytes == 0 || counted() + bytes <= 3 * limit_) return {};
     return refusal(bytes);
 }
 

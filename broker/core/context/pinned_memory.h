@@ -13,6 +13,7 @@
 #include "broker/core/topology/topology.h"
 #include "protocol/amqp/amqp_error.h"
 
+#include <algorithm>
 #include <cstdint>
 
 namespace lvt::broker {
@@ -62,9 +63,14 @@ public:
     Bytes describe() const;
 
 private:
+    /// Keys beyond their half do not count against the limit. Replicas can have such IDs, which
+    /// this node cannot evict, and which must not take the room of definitions and clients.
+    std::uint64_t counted() const {
+        return total() - key_bytes() + std::min(key_bytes(), key_bytes_max());
+    }
     /// Checks `bytes` more for clients, transactions or keys, which have `own` bytes already.
     bool fits(std::uint64_t own, std::uint64_t bytes) const {
-        return limit_ == 0 || own + bytes <= limit_ / 16 || total() + bytes <= limit_;
+        return limit_ == 0 || own + bytes <= limit_ / 16 || counted() + bytes <= limit_;
     }
     amqp::AmqpError refusal(std::uint64_t bytes) const;
 

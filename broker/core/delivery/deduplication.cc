@@ -1,10 +1,6 @@
 #include "broker/core/delivery/deduplication.h"
 
-#include "broker/core/message/message_copy.h"
 #include "broker/core/queue/duplicate_filter.h"
-#include "protocol/amqp/properties.h"
-
-#include <openssl/sha.h>
 
 #include <algorithm>
 
@@ -12,7 +8,6 @@ namespace lvt::broker {
 
 namespace {
 
-constexpr ByteView kDefaultIdHeader = "x-deduplication-header";
 constexpr ByteView kIdTtlHeader = "x-cache-ttl";
 /// The timer frees expired IDs in batches, this long after the first one is due.
 constexpr std::uint64_t kIdExpirySlackMs = 1000;
@@ -24,35 +19,14 @@ constexpr std::size_t kEvictedAtOnce = 4096;
 constexpr std::size_t kEvictedPerId = 2;
 constexpr std::uint64_t kIdBytes = IdAccounts::kBytesPerId;
 
-amqp::TableView header_table(const Message& message) {
-    return amqp::TableView(amqp::Properties(message.properties()).headers().value_or(ByteView()));
-}
-
-/// Clients choose the width of an integer and the tag of a string, so neither is part of the ID.
-DeduplicationKey hash_id(const amqp::FieldValue& value) {
-    Bytes id;
-    if (const auto number = value.integer())
-        id = "l" + std::to_string(*number);
-    else
-        id = (value.string() ? 'S' : value.tag) + Bytes(value.raw);
-    std::array<char, SHA256_DIGEST_LENGTH> digest{};
-    SHA256(
-        reinterpret_cast<const unsigned char*>(id.data()),
-        id.size(),
-        reinterpret_cast<unsigned char*>(digest.data()));
-    return {
-        load_big_endian<std::uint64_t>(digest.data()) & DeduplicationId::kFirstWordMask,
-        load_big_endian<std::uint64_t>(digest.data() + sizeof(std::uint64_t))};
-}
-
 /// An argument that an earlier version has stored may be 0, which counts as absent.
 std::uint64_t cache_size_of(const QueueSettings& settings) {
     return settings.cache_size.value_or(0);
 }
 
-std::uint64_t id_end_ms(const CoreContext& core, const Queue& queue, const Message& message) {
+std::uint64_t id_end_ms(const CoreContext& core, const Queue& queue, MessageIds& ids) {
     std::uint64_t ttl = queue.entry.settings.cache_ttl_ms.value_or(0);
-    if (const auto own = header_table(message).find(kIdTtlHeader); own && own->integer() > 0)
+    if (const auto own = ids.header(kIdTtlHeader); own && own->integer() > 0)
         ttl = static_cast<std::uint64_t>(*own->integer());
     return ttl == 0 ? FilterId::kForever : std::min(core.wall_ms() + ttl, FilterId::kForever);
 }
@@ -111,25 +85,19 @@ void trim_caches_by(CoreContext& core, std::size_t most) {
         evict_from_largest(core);
 }
 
-/// Dead letters of version 0.4.0, and those that clients publish again, have only their header.
-bool is_moved(const Message& message) {
-    return message.provenance() == Provenance::moved || header_table(message).find(kDeaths);
-}
-
 struct IdLookup {
     /// The queue would remember the message by this key.
     DeduplicationKey key;
     std::optional<FilterId> known;
 };
 
-std::optional<IdLookup> look_up_id(
-    const CoreContext& core, const Queue& queue, const Message& message) {
+std::optional<IdLookup> look_up_id(const CoreContext& core, const Queue& queue, MessageIds& ids) {
     if (!core.topology.supports(FeatureLevel::v0_4)) return std::nullopt;
-    const std::optional<DeduplicationKey> key = deduplication_key(queue.entry.settings, message);
+    const std::optional<DeduplicationKey> key = ids.key_in(queue.entry.settings);
     if (!key) return std::nullopt;
     IdLookup out{*key, queue.duplicates->find(*key, core.wall_ms())};
     // A message that a restart loses gets another key, so that it suppresses no persistent one.
-    if (core.commits.keeps(queue) && !message.persistent()) {
+    if (core.commits.keeps(queue) && !ids.message().persistent()) {
         out.key[1] = ~out.key[1];
         if (!out.known) out.known = queue.duplicates->find(out.key, core.wall_ms());
     }
@@ -137,8 +105,8 @@ std::optional<IdLookup> look_up_id(
 }
 
 /// Returns true if a nack reaches the message's publisher, and loses nothing.
-bool can_be_nacked(const Message& message) {
-    return message.provenance() == Provenance::published && !is_moved(message);
+bool can_be_nacked(MessageIds& ids) {
+    return ids.message().provenance() == Provenance::published && !ids.is_moved();
 }
 
 }  // namespace
@@ -147,22 +115,14 @@ bool caches_ids(const QueueSettings& settings) {
     return cache_size_of(settings) > 0 || settings.cache_ttl_ms.value_or(0) > 0;
 }
 
-std::optional<DeduplicationKey> deduplication_key(
-    const QueueSettings& settings, const Message& message) {
-    if (!settings.deduplicates) return std::nullopt;
-    const ByteView name =
-        settings.deduplication_header ? ByteView(*settings.deduplication_header) : kDefaultIdHeader;
-    const auto id = header_table(message).find(name);
-    return id && id->tag != 'V' ? std::optional(hash_id(*id)) : std::nullopt;
-}
-
 bool old_leader_may_drop(
     const Topology& topology, const QueueEntry& queue, const Message& message) {
     const bool must_pass =
         message.provenance() == Provenance::moved ||
         (message.provenance() == Provenance::successor && !caches_ids(queue.settings));
-    return must_pass && !queue.here && topology.feature_level() == FeatureLevel::v0_4 &&
-           deduplication_key(queue.settings, message) && !header_table(message).find(kDeaths);
+    if (!must_pass || queue.here || topology.feature_level() != FeatureLevel::v0_4) return false;
+    MessageIds ids(message);
+    return ids.key_in(queue.settings) && !ids.is_dead_letter();
 }
 
 bool old_leader_may_drop(
@@ -183,30 +143,30 @@ void load_filter(Queue& queue) {
     queue.entry.count_ids();
 }
 
-Screening screen(const CoreContext& core, const Queue& queue, const Message& message) {
-    const std::optional<IdLookup> id = look_up_id(core, queue, message);
+Screening screen(const CoreContext& core, const Queue& queue, MessageIds& ids) {
+    const std::optional<IdLookup> id = look_up_id(core, queue, ids);
     if (!id) return {};
     if (id->known) {
         const bool is_cached = id->known->is_cached();
-        const bool succeeds = message.provenance() == Provenance::successor && !is_cached;
-        if (!succeeds && !is_moved(message)) return {Screening::Verdict::duplicate, {}};
+        const bool succeeds = ids.message().provenance() == Provenance::successor && !is_cached;
+        if (!succeeds && !ids.is_moved()) return {Screening::Verdict::duplicate, {}};
         // An ID that ends with its message passes to the new one.
         if (is_cached) return {};
     }
     if (id_fits(core, queue) || (caches_exceed_share(core) && core.ids.largest_led_cache()))
         return {Screening::Verdict::accept, id->key};
-    return {
-        can_be_nacked(message) ? Screening::Verdict::no_memory : Screening::Verdict::accept, {}};
+    return {can_be_nacked(ids) ? Screening::Verdict::no_memory : Screening::Verdict::accept, {}};
 }
 
 bool may_lack_memory(const CoreContext& core, const Queue& queue, const Message& message) {
-    const std::optional<IdLookup> id = look_up_id(core, queue, message);
+    MessageIds ids(message);
+    const std::optional<IdLookup> id = look_up_id(core, queue, ids);
     // The first attempt of a retry may not have been marked as a successor.
-    return id && !id->known && !is_moved(message);
+    return id && !id->known && !ids.is_moved();
 }
 
-void remember_id(
-    CoreContext& core, Queue& queue, const DeduplicationKey& key, const Message& message) {
+void remember_id(CoreContext& core, Queue& queue, const DeduplicationKey& key, MessageIds& ids) {
+    const Message& message = ids.message();
     const QueueSettings& settings = queue.entry.settings;
     const DuplicateFilter& filter = *queue.duplicates;
     const std::uint64_t size = cache_size_of(settings);
@@ -220,7 +180,7 @@ void remember_id(
     if (!id_fits(core, queue) && caches_exceed_share(core)) evict_from_largest(core);
     if (!caches_ids(settings))
         return add_filter_id(core, queue, {key, queue.order.next_seq() - 1, 0}, message);
-    const FilterId id{key, filter.next_number(), id_end_ms(core, queue, message)};
+    const FilterId id{key, filter.next_number(), id_end_ms(core, queue, ids)};
     add_filter_id(core, queue, id, message);
     // QueueLimits arms the timer in the queue's next run.
     if (id.until_ms != FilterId::kForever) queue.needs_limit_checks = true;

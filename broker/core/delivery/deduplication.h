@@ -7,6 +7,7 @@
 #pragma once
 
 #include "broker/core/context/core_context.h"
+#include "broker/core/delivery/message_ids.h"
 
 #include <span>
 
@@ -22,9 +23,6 @@ struct Screening {
 
 /// Returns true if the IDs of such a queue outlast their messages.
 bool caches_ids(const QueueSettings& settings);
-/// Returns nothing if the queue does not deduplicate, or if the message has no ID.
-std::optional<DeduplicationKey> deduplication_key(
-    const QueueSettings& settings, const Message& message);
 
 /// Returns true if the message must pass the filter, but the queue's leader may be a node of
 /// version 0.4.0, which ignores the Provenance. The sender must keep its original then.
@@ -41,12 +39,11 @@ void load_filter(Queue& queue);
 
 // The following functions require that the queue has a filter.
 
-[[nodiscard]] Screening screen(const CoreContext& core, const Queue& queue, const Message& message);
+[[nodiscard]] Screening screen(const CoreContext& core, const Queue& queue, MessageIds& ids);
 /// Returns true unless it is certain that the message was not rejected for lack of memory.
 bool may_lack_memory(const CoreContext& core, const Queue& queue, const Message& message);
 /// Requires that the message is the last one that was added to the queue and to the next commit.
-void remember_id(
-    CoreContext& core, Queue& queue, const DeduplicationKey& key, const Message& message);
+void remember_id(CoreContext& core, Queue& queue, const DeduplicationKey& key, MessageIds& ids);
 /// Transfers an ID to the new seq of a message that has moved, with the same requirement.
 void move_id(CoreContext& core, Queue& queue, FilterId id, const Message& message);
 /// Evicts a slice of the cached IDs that have expired. All have if the queue has ceased to

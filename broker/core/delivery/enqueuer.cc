@@ -29,9 +29,9 @@ Enqueued Enqueuer::enqueue(
     // A check may enqueue dead letters, so all checks precede this message's Placement.
     std::vector<const Queue*> repeating;
     std::vector<std::pair<Queue*, DeduplicationKey>> keys;
+    MessageIds ids(*message);
     for (Queue* const queue : queues) {
-        const Screening screening =
-            queue->duplicates ? screen(core_, *queue, *message) : Screening();
+        const Screening screening = queue->duplicates ? screen(core_, *queue, ids) : Screening();
         if (screening.verdict == Screening::Verdict::duplicate) {
             repeating.push_back(queue);
             ++core_.stats.duplicates_dropped;
@@ -56,7 +56,7 @@ Enqueued Enqueuer::enqueue(
     }
     result.stored |= !placement.empty();
     if (!placement.empty()) store(message, origin, placement);
-    for (const auto& [queue, key] : keys) remember_id(core_, *queue, key, *message);
+    for (const auto& [queue, key] : keys) remember_id(core_, *queue, key, ids);
     if (!result.rejected_by.empty()) result.rejected = std::move(message);
     return result;
 }

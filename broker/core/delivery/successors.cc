@@ -25,8 +25,9 @@ void forget_ids_before(HeldIds& ids, ConsumerSlot slot, DeliveryIndex end) {
 template <class Take>
 bool take_any_id(const Route& route, const Message& message, Take take) {
     bool any = false;
+    MessageIds ids(message);
     const auto check = [&](const QueueEntry& queue) {
-        const std::optional<DeduplicationKey> key = deduplication_key(queue.settings, message);
+        const std::optional<DeduplicationKey> key = ids.key_in(queue.settings);
         if (key && take(HeldId{queue.uid, *key})) any = true;
     };
     for (const Queue* const queue : route.queues) check(queue->entry);
@@ -40,7 +41,7 @@ void hold_id(
     ChannelState& channel, ConsumerSlot slot, DeliveryIndex index, const QueueEntry& queue,
     const Message& message) {
     if (channel.session->internal || caches_ids(queue.settings)) return;
-    const std::optional<DeduplicationKey> key = deduplication_key(queue.settings, message);
+    const std::optional<DeduplicationKey> key = MessageIds(message).key_in(queue.settings);
     if (!key) return;
     if (!channel.held_ids) channel.held_ids = std::make_unique<HeldIds>();
     (*channel.held_ids)[{slot, index}] = {queue.uid, *key};

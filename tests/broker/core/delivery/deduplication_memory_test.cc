@@ -1,4 +1,5 @@
 // The IDs of all deduplicating queues of a node share one budget.
+#include "broker/core/context/pinned_memory.h"
 #include "broker/core/queue/duplicate_filter.h"
 #include "tests/broker/core/support/deduplication_fixture.h"
 
@@ -62,6 +63,33 @@ TEST(Deduplication, ABacklogLeavesTheCachesTheirShare) {
     EXPECT_LT(broker.queue("backlog").messages_ready, 512u);
     publish_ids(client, numbers(0, 40));
     EXPECT_EQ(take_q(client), numbers(0, 40));
+}
+
+TEST(Deduplication, IdsBeyondTheirHalfLeaveRoomForDefinitions) {
+    const Topology topology;
+    const std::uint64_t keys = 2 * kBudgetForIds;
+    const PinnedMemory pinned(topology, kBudgetForIds, &keys);
+    EXPECT_TRUE(pinned.check_definitions(kBudgetForIds / 4).has_value());
+    EXPECT_FALSE(pinned.check_definitions(kBudgetForIds * 3 / 4).has_value());
+    EXPECT_FALSE(pinned.keys_fit(1));
+}
+
+TEST(Deduplication, EachOfManyQueuesReadsItsOwnHeader) {
+    SimBroker broker;
+    SimClient& client = confirming_client(broker);
+    const IdList names = numbers(0, 20);
+    for (const Bytes& name : names) {
+        amqp::Table arguments = deduplicating();
+        if (name.size() == 2) arguments.add_string("x-deduplication-header", "order");
+        declare_q(client, arguments, true, name);
+        client.call<amqp::QueueBindOk>(1, amqp::QueueBind{.queue = name, .exchange = "amq.fanout"});
+    }
+    for (const int order : {1, 2}) {
+        const Bytes properties = with_id("same", amqp::Table().add_int("order", order));
+        client.publish_with(1, "amq.fanout", "", properties, "");
+    }
+    (void)client.take_all();
+    for (const Bytes& name : names) EXPECT_EQ(broker.queue(name).messages_ready, name.size());
 }
 
 TEST(Deduplication, AMovedOrDelayedMessageNeedsNoRoomForItsId) {
