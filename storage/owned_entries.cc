@@ -191,6 +191,16 @@ bool OwnedEntries::has(std::string_view name) const {
            is_owned_entry(directory_ / name, find_entry_rule(kTopEntries, name));
 }
 
+Result<void> OwnedEntries::check_writable(std::string_view name) const {
+    std::error_code ignored;
+    if (!std::filesystem::exists(directory_ / name, ignored) || has(name)) return {};
+    return Error{
+        ErrorKind::invalid,
+        fmt::format(
+            "{} does not belong to the broker, which needs that name: move it away",
+            (directory_ / name).string())};
+}
+
 Result<std::vector<std::string>> OwnedEntries::list() const {
     Result<std::vector<std::string>> names = names_or_none(directory_);
     if (names.has_value()) std::erase_if(*names, [&](const auto& name) { return !has(name); });

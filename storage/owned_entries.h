@@ -40,6 +40,8 @@ public:
     explicit OwnedEntries(std::filesystem::path directory) : directory_(std::move(directory)) {}
 
     [[nodiscard]] bool has(std::string_view name) const;
+    /// Fails with `invalid` if a foreign entry has this name, which the broker is about to write.
+    [[nodiscard]] Result<void> check_writable(std::string_view name) const;
     /// Returns the sorted names of all entries, or of those with one of the roles.
     [[nodiscard]] Result<std::vector<std::string>> list() const;
     [[nodiscard]] Result<std::vector<std::string>> list(Roles roles) const;

@@ -40,6 +40,7 @@ Result<void> salvage_own_store(const storage::StoreOptions& options, LogSink& lo
 }  // namespace
 
 Result<void> mark_cluster_recovery(const std::filesystem::path& data_dir, RecoverFrom source) {
+    LVT_TRY(storage::OwnedEntries(data_dir).check_writable(kRecoveryMark));
     storage::PosixFs files;
     const ByteView text = source == RecoverFrom::backup ? kFromBackup : "recover_cluster\n";
     return storage::store_file(files, data_dir / kRecoveryMark, text);

@@ -8,13 +8,7 @@ namespace lvt::broker {
 
 Result<void> mark_reset(const std::filesystem::path& data_dir) {
     storage::PosixFs fs;
-    std::error_code ignored;
-    if (std::filesystem::exists(data_dir / kResetMarkFile, ignored) && !awaits_reset(data_dir))
-        return Error{
-            ErrorKind::invalid,
-            fmt::format(
-                "{} does not belong to the broker, which needs that name: move it away",
-                (data_dir / kResetMarkFile).string())};
+    LVT_TRY(storage::OwnedEntries(data_dir).check_writable(kResetMarkFile));
     auto file = fs.open(data_dir / kResetMarkFile, storage::OpenMode::create);
     if (file.has_error()) return file.error();
     LVT_TRY((*file)->sync());
