@@ -33,10 +33,12 @@ boost::json::object backup_report(
     boost::json::array missing;
     boost::json::array incomplete;
     topology.for_each_entry([&](const QueueEntry& queue) {
-        const bool is_kept =
-            queue.shard != nullptr ? queue.shard->has(topology.node()) : queue.record() != nullptr;
-        if (!queue.persistent || (is_kept && !outcome.lagging.contains(queue.home))) return;
-        (is_kept ? incomplete : missing)
+        // The outcome has the shards as of the cut. This node may have joined others since.
+        const bool lags = outcome.lagging.contains(queue.home);
+        const bool is_kept = queue.shard != nullptr ? outcome.reached.contains(queue.home)
+                                                    : queue.record() != nullptr;
+        if (!queue.persistent || (is_kept && !lags)) return;
+        (lags ? incomplete : missing)
             .push_back(boost::json::object{
                 {"vhost", json_text(queue.vhost->name())}, {"name", json_text(queue.name)}});
     });

@@ -65,6 +65,12 @@ Result<ReadLogs> read_logs(const storage::StoreOptions& options, const LogCut& c
             "the log of shard {:016x} in {} is incomplete, so its latest messages are left out",
             shard.value(),
             options.dir.string());
+    if (!salvage.outdated_logs().empty())
+        log.log(
+            LogLevel::warning,
+            "an earlier version has opened the backup in {} without its logs, so it may lack "
+            "messages that moved while it was made",
+            options.dir.string());
     return ReadLogs{std::move(store), {*found, std::move(short_logs)}, std::move(*commits)};
 }
 

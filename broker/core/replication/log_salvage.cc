@@ -195,8 +195,9 @@ Result<std::vector<Bytes>> LogSalvage::salvage(NodeId shard, const Tail& tail) {
         record.metadata(++metadata_version_, encode_metadata(note));
         commits.push_back(record.take());
     }
-    if (is_outdated) commits.clear();
-    return commits;
+    if (!is_outdated) return commits;
+    outdated_.insert(shard);
+    return std::vector<Bytes>();
 }
 
 }  // namespace lvt::broker

@@ -50,6 +50,8 @@ public:
     Result<std::vector<Bytes>> take_commits();
     /// Returns the shards whose logs have a gap, or end before LogCut::ends.
     std::set<cluster::NodeId> short_logs() const;
+    /// Returns the shards that take_commits() has skipped, because their queues were used without them.
+    const std::set<cluster::NodeId>& outdated_logs() const { return outdated_; }
 
 private:
     struct StoredEntry {
@@ -82,6 +84,7 @@ private:
 
     const LogCut cut_;
     std::map<cluster::NodeId, Tail> tails_;
+    std::set<cluster::NodeId> outdated_;
     /// This is the last commit that has changed each queue.
     std::unordered_map<storage::QueueUid, storage::Lsn> queue_changed_in_;
     std::uint64_t metadata_version_ = 0;
