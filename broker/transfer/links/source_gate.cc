@@ -28,7 +28,7 @@ struct GatedQueue {
     bool may_cancel = false;
     bool needs_no_turn = false;
     bool is_elsewhere = false;
-    bool may_discard = false;
+    bool may_disturb = false;
     bool is_empty = false;
 };
 
@@ -43,7 +43,7 @@ GatedQueue gated_queue(const Topology& topology, ByteView vhost_name, ByteView n
         !entry->auto_delete,
         queue && queue->order.ready_body_bytes() <= queue->order.ready() * kSmallMessageBytes,
         queue == nullptr,
-        settings.message_ttl_ms ||
+        settings.message_ttl_ms || settings.max_priority > 0 ||
             (settings.has_length_limit() && settings.overflow == Overflow::drop_head),
         queue && queue->order.ready() == 0};
 }
@@ -71,7 +71,7 @@ void SourceGate::inspect() {
         if (alive.expired()) return;
         may_cancel_ = queue.may_cancel;
         is_elsewhere_ = queue.is_elsewhere;
-        may_discard_ = queue.may_discard;
+        may_disturb_ = queue.may_disturb;
         if (state_ != State::counting) return;
         if (queue.is_empty) transfer_.forget_passed_probes();
         // Small messages need no turn, so stalled links with large ones cannot hold them up.
@@ -172,8 +172,8 @@ void SourceGate::charge(std::uint64_t bytes, bool waits) {
 bool SourceGate::must_give_back(bool meets_alarm) const {
     if (waiting_bytes_ == 0 || !is_direct_ || !may_cancel_ || !transfer_.can_give_back())
         return false;
-    // A TTL or a length limit spares a message only while the link has it, so that is given back last.
-    const bool is_last_resort = may_discard_ || transfer_.holds_expiring();
+    // A TTL, a length limit or a later priority spares a message only while the link has it.
+    const bool is_last_resort = may_disturb_ || transfer_.holds_expiring();
     // This node does not know what the links of other nodes take from the queue's leader.
     if (meets_alarm || (is_elsewhere_ && !is_last_resort)) return true;
     const SourceTurns& turns = context_.source_turns;

@@ -84,8 +84,8 @@ private:
     bool is_direct_ = false;
     /// Another node leads the queue.
     bool is_elsewhere_ = false;
-    /// The queue has a TTL, or drops its head when it is full.
-    bool may_discard_ = false;
+    /// The queue may drop or overtake a message that is given back.
+    bool may_disturb_ = false;
     /// The queue is no stream, and outlives its consumer.
     bool may_cancel_ = false;
     bool asking_ = false;
