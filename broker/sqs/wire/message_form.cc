@@ -216,18 +216,21 @@ bool is_wanted(const std::vector<Bytes>& wanted, ByteView name) {
 void select_attributes(std::vector<MessageAttribute>& all, const std::vector<Bytes>& wanted) {
     if (all.empty()) return;
     std::ranges::stable_sort(all, {}, &MessageAttribute::name);
-    all.erase(std::ranges::unique(all, {}, &MessageAttribute::name).begin(), all.end());
+    const auto is_same = [](const auto& one, const auto& other) { return one.name == other.name; };
+    all.erase(std::unique(all.begin(), all.end(), is_same), all.end());
     // Each pattern selects a range. This has the end of the longest range that starts at a place.
     std::vector<std::size_t> ends(all.size() + 1);
     for (const ByteView one : wanted) {
         if (one == "All" || one == "ALL" || one == "*") return;
         const bool is_prefix = one.ends_with(".*");
         const ByteView start = is_prefix ? one.substr(0, one.size() - 2) : one;
-        const auto range = std::ranges::equal_range(all, start, {}, [&](const auto& attribute) {
+        const auto compared = [&](const MessageAttribute& attribute) {
             return ByteView(attribute.name).substr(0, is_prefix ? start.size() : ByteView::npos);
-        });
-        std::size_t& end = ends[static_cast<std::size_t>(range.begin() - all.begin())];
-        end = std::max(end, static_cast<std::size_t>(range.end() - all.begin()));
+        };
+        const auto first = std::ranges::lower_bound(all, start, {}, compared);
+        const auto last = std::ranges::upper_bound(all, start, {}, compared);
+        std::size_t& end = ends[static_cast<std::size_t>(first - all.begin())];
+        end = std::max(end, static_cast<std::size_t>(last - all.begin()));
     }
     std::vector<MessageAttribute> selected;
     for (std::size_t i = 0, end = 0; i < all.size(); ++i) {

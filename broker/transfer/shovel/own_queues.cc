@@ -50,7 +50,8 @@ void OwnQueues::prepare(AmqpEndpoint& source, const LinkUri& uri, Ready ready) {
     ready_ = std::move(ready);
     queue_ = {};
     // Queues at several sources may have one name, so those that were found here come first.
-    std::ranges::stable_partition(queues(), [&](const OwnQueue& one) { return one.uri == uri_; });
+    std::stable_partition(
+        queues().begin(), queues().end(), [&](const OwnQueue& one) { return one.uri == uri_; });
     find(0);
 }
 

@@ -24,7 +24,8 @@ protected:
         store_payload(index, term, make_shard_entry(payload.take(), {}, definitions));
     }
     void store_payload(std::uint64_t index, std::uint64_t term, Bytes data) {
-        const cluster::Entry entry{cluster::Term{term}, cluster::EntryType::command, data};
+        const cluster::Entry entry{
+            cluster::Term{term}, cluster::EntryType::command, std::move(data)};
         cluster::LogRecordWriter log;
         log.entries(cluster::LogIndex{index}, std::vector{&entry});
         store_group(kShard.value(), log);
