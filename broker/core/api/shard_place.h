@@ -47,6 +47,10 @@ struct ShardPlace {
     bool is_default_of(cluster::NodeId node, cluster::NodeId shard) const;
     /// Returns false and changes nothing if the node has that state already, or may not enter it.
     bool change(cluster::NodeId node, ShardPart part);
+    void set_server(cluster::NodeId node) {
+        server = node;
+        ++leader_changes;
+    }
 
     /// The list includes the members that have left.
     std::vector<Member> members;
@@ -54,6 +58,8 @@ struct ShardPlace {
     std::size_t queues = 0;
     /// This is the shard's leader, or 0 if it has none.
     cluster::NodeId server;
+    /// This counts how often `server` has changed in this process.
+    std::uint64_t leader_changes = 0;
     /// If this node leads, no other node can lead before this monotonic time. A message that is
     /// delivered later might be delivered twice.
     Milliseconds leader_lease_until{0};

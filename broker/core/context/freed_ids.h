@@ -6,7 +6,9 @@
 #include "protocol/base/clock.h"
 #include "storage/types.h"
 
+#include <array>
 #include <set>
+#include <tuple>
 #include <utility>
 
 namespace lvt::broker {
@@ -16,7 +18,12 @@ struct HeldId {
     storage::QueueUid queue;
     DeduplicationKey key{};
 
-    auto operator<=>(const HeldId&) const = default;
+    /// This was ShardPlace::leader_changes at the delivery. It is no part of the ID.
+    std::uint64_t leader_changes = 0;
+
+    bool operator<(const HeldId& other) const {
+        return std::tie(queue, key) < std::tie(other.queue, other.key);
+    }
 };
 
 /// An ID stays for at least one generation, which outlasts a failover.
@@ -25,12 +32,14 @@ public:
     bool empty() const { return newer_.empty() && older_.empty(); }
     void add(const HeldId& id, Milliseconds now) {
         age(now);
+        older_.erase(id);
+        newer_.erase(id);
         newer_.insert(id);
     }
-    /// Returns true if it had the ID. A second message with that ID is a duplicate of the first.
-    bool take(const HeldId& id, Milliseconds now) {
+    /// Returns the sets that hold the IDs, from which the caller may take some.
+    std::array<std::set<HeldId>*, 2> generations(Milliseconds now) {
         age(now);
-        return newer_.erase(id) + older_.erase(id) > 0;
+        return {&newer_, &older_};
     }
 
 private:

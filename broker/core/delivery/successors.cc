@@ -20,19 +20,40 @@ void forget_ids_before(HeldIds& ids, ConsumerSlot slot, DeliveryIndex end) {
     ids.erase(ids.lower_bound({slot, 0}), ids.lower_bound({slot, end}));
 }
 
-/// Calls `take(const HeldId&)` with the message's ID in each queue of the route that has one for it.
-/// Returns true if any call does.
-template <class Take>
-bool take_any_id(const Route& route, const Message& message, Take take) {
-    bool any = false;
-    MessageIds ids(message);
-    const auto check = [&](const QueueEntry& queue) {
-        const std::optional<DeduplicationKey> key = ids.key_in(queue.settings);
-        if (key && take(HeldId{queue.uid, *key})) any = true;
+struct Succession {
+    bool has_predecessor = false;
+    /// The message is delayed, or the leader that has delivered its predecessor has changed.
+    bool may_overtake = false;
+};
+
+std::uint64_t leader_changes_of(const QueueEntry& queue) {
+    return queue.shard != nullptr ? queue.shard->leader_changes : 0;
+}
+
+/// Removes from `ids` the message's ID in each queue that it can reach.
+Succession take_ids(
+    const Topology& topology, std::set<HeldId>& ids, const Route& route, const Message& message) {
+    Succession out;
+    MessageIds of_message(message);
+    bool is_delayed = false;
+    const auto take = [&](const QueueEntry& queue) {
+        is_delayed = is_delayed || queue.delays_for != nullptr;
+        const std::optional<DeduplicationKey> key = of_message.key_in(queue.settings);
+        const auto taken = key ? ids.extract({queue.uid, *key}) : std::set<HeldId>::node_type();
+        if (taken.empty()) return;
+        out.has_predecessor = true;
+        out.may_overtake = out.may_overtake || is_delayed ||
+                           taken.value().leader_changes != leader_changes_of(queue);
     };
-    for (const Queue* const queue : route.queues) check(queue->entry);
-    for (const QueueEntry* const queue : route.elsewhere) check(*queue);
-    return any;
+    for (const Queue* const queue : route.queues) take(queue->entry);
+    for (const QueueEntry* const queue : route.elsewhere) take(*queue);
+    // A delayed message is routed only when it is due, so it can reach any queue.
+    for (auto at = ids.begin(); is_delayed && at != ids.end();) {
+        const storage::QueueUid uid = at->queue;
+        if (const QueueEntry* const queue = topology.find_entry(uid)) take(*queue);
+        at = ids.lower_bound({storage::QueueUid{uid.value() + 1}});
+    }
+    return out;
 }
 
 }  // namespace
@@ -44,7 +65,7 @@ void hold_id(
     const std::optional<DeduplicationKey> key = MessageIds(message).key_in(queue.settings);
     if (!key) return;
     if (!channel.held_ids) channel.held_ids = std::make_unique<HeldIds>();
-    (*channel.held_ids)[{slot, index}] = {queue.uid, *key};
+    (*channel.held_ids)[{slot, index}] = {queue.uid, *key, leader_changes_of(queue)};
 }
 
 void forget_settled_ids(CoreContext& core, ChannelState& channel, const Settle& command) {
@@ -93,16 +114,22 @@ void note_announced_settle(ChannelState& channel, const AnnounceSettle& command)
     if (found != holder->held_ids->end()) channel.transaction.ending_ids.insert(found->second);
 }
 
-void mark_successor(std::set<HeldId>& ending, const Route& route, MessagePtr& message) {
-    if (message->provenance() == Provenance::moved) return;
-    if (take_any_id(route, *message, [&](const HeldId& id) { return ending.erase(id) > 0; }))
+void mark_successor(
+    const Topology& topology, std::set<HeldId>& ending, const Route& route, MessagePtr& message) {
+    if (message->provenance() != Provenance::moved &&
+        take_ids(topology, ending, route, *message).has_predecessor)
         message.mutable_get()->set_provenance(Provenance::successor);
 }
 
-bool takes_freed_id(CoreContext& core, const Route& route, const Message& message) {
-    return take_any_id(route, message, [&](const HeldId& id) {
-        return core.freed_ids.take(id, core.now.monotonic);
-    });
+bool takes_freed_id(CoreContext& core, const Route& route, MessagePtr& message) {
+    if (message->provenance() != Provenance::published) return false;
+    bool has_predecessor = false;
+    for (std::set<HeldId>* const ids : core.freed_ids.generations(core.now.monotonic)) {
+        const Succession succession = take_ids(core.topology, *ids, route, *message);
+        if (succession.may_overtake) message.mutable_get()->set_provenance(Provenance::successor);
+        has_predecessor = has_predecessor || succession.has_predecessor;
+    }
+    return has_predecessor;
 }
 
 }  // namespace lvt::broker

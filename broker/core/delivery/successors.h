@@ -5,8 +5,9 @@
 // So the client's node remembers the IDs of a channel's unacknowledged messages, and marks the
 // successor. The mark travels with the message to whichever node leads the queue.
 //
-// A publish that follows an ack outside a transaction needs the mark only if a failover retries it.
-// It may come from any of the node's channels, so the node also remembers the IDs that were freed.
+// A publish that follows an ack outside a transaction needs the mark only if a failover or a delay
+// lets it overtake that ack. It may come from any of the node's channels, so the node also
+// remembers the IDs that were freed.
 #pragma once
 
 #include "broker/core/context/core_context.h"
@@ -32,8 +33,10 @@ std::set<HeldId> ids_ending_with_commit(const ChannelState& channel);
 void note_announced_settle(ChannelState& channel, const AnnounceSettle& command);
 /// Marks the message if a queue of its route has one of `ending` for it, and removes that ID,
 /// because a second message with it is a duplicate of the first.
-void mark_successor(std::set<HeldId>& ending, const Route& route, MessagePtr& message);
+void mark_successor(
+    const Topology& topology, std::set<HeldId>& ending, const Route& route, MessagePtr& message);
 /// Returns true if the message is the first with an ID that a client of this node has just freed.
-bool takes_freed_id(CoreContext& core, const Route& route, const Message& message);
+/// A retry must mark it then. It is marked at once if it can overtake the ack without a retry.
+bool takes_freed_id(CoreContext& core, const Route& route, MessagePtr& message);
 
 }  // namespace lvt::broker

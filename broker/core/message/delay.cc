@@ -121,7 +121,7 @@ MessagePtr after_delay(MessagePool& pool, const Message& message) {
         // The exchange kept it whatever it says; where it goes, that counts again.
         before.delivery_mode() == amqp::kPersistent,
         message.expiration_ms(),
-        message.provenance() == Provenance::moved ? Provenance::moved : Provenance::delayed};
+        message.provenance() == Provenance::published ? Provenance::delayed : message.provenance()};
     MessagePtr copy = MessageBuilder::build(pool, parts, message.body());
     if (message.hides_bcc()) copy.mutable_get()->hide_bcc();
     return copy;

@@ -116,7 +116,8 @@ bool Transactions::publish(ChannelState& channel, bool in_turns) {
             if (peer) peer->out_has_transaction = true;
         }
         if (!transaction.ending_ids.empty())
-            mark_successor(transaction.ending_ids, route, transacted.publish.message);
+            mark_successor(
+                core_.topology, transaction.ending_ids, route, transacted.publish.message);
         transaction.refused |= !publishing_.publish_to(
             route,
             channel,

@@ -81,7 +81,7 @@ bool RemotePublishes::publish(
     parts.is_awaited = command.publish_seqno || transaction;
     parts.is_import = channel.session->moves_in();
     parts.may_be_successor =
-        !core_.freed_ids.empty() && takes_freed_id(core_, route, *parts.message);
+        !core_.freed_ids.empty() && takes_freed_id(core_, route, parts.message);
     const MessagePtr& message = parts.message;
     const Enqueued enqueued =
         enqueuer_.enqueue(route.queues, MessagePtr(message), Origin::publisher);

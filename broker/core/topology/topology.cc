@@ -176,7 +176,7 @@ bool Topology::note_surely_served(cluster::NodeId shard, Milliseconds until, Mil
 void Topology::set_server(cluster::NodeId shard, cluster::NodeId node) {
     const auto place = shards_.find(shard);
     if (place == shards_.end() || place->second.server == node) return;
-    place->second.server = node;
+    place->second.set_server(node);
     ++epoch_;
     ++placement_epoch_;
     for_each_entry([&](QueueEntry& entry) {

@@ -176,6 +176,19 @@ TEST_P(DeduplicatedMovesTest, ASuccessorSurvivesWhenItOvertakesItsAckInAFailover
     }
 }
 
+TEST_P(DeduplicatedMovesTest, ASuccessorThatWaitsForTheNextLeaderSurvives) {
+    upgrade();
+    declare_q(nodes.client(0), deduplicating());
+    publish_at(1, {"job"});
+    SimClient& worker = confirming_client(nodes.node(1));
+    ASSERT_TRUE(worker.get(1, "q", false));
+    nodes.crash(0);
+    worker.ack(1, 1);
+    send_job(worker, "job", "next");
+    fail_over(0);
+    EXPECT_EQ(take_q(nodes.client(1)), IdList{"next"});
+}
+
 TEST_P(DeduplicatedMovesTest, ASuccessorFromAnotherConnectionSurvivesAFailoverOnce) {
     upgrade();
     declare_q(nodes.client(0), deduplicating());
