@@ -109,6 +109,12 @@ bool can_be_nacked(MessageIds& ids) {
     return ids.message().provenance() == Provenance::published && !ids.is_moved();
 }
 
+/// A leader that is stopping holds its consumers' messages for the next leader, which gets their
+/// acks. It cannot tell whether such a message is finished.
+bool may_be_acknowledged(const CoreContext& core, const Queue& queue, const FilterId& id) {
+    return core.stopping && queue.claimed && queue.claimed->knows(storage::Seq{id.number});
+}
+
 }  // namespace
 
 bool caches_ids(const QueueSettings& settings) {
@@ -148,7 +154,8 @@ Screening screen(const CoreContext& core, const Queue& queue, MessageIds& ids) {
     if (!id) return {};
     if (id->known) {
         const bool is_cached = id->known->is_cached();
-        const bool succeeds = ids.message().provenance() == Provenance::successor && !is_cached;
+        const bool succeeds = !is_cached && (ids.message().provenance() == Provenance::successor ||
+                                             may_be_acknowledged(core, queue, *id->known));
         if (!succeeds && !ids.is_moved()) return {Screening::Verdict::duplicate, {}};
         // An ID that ends with its message passes to the new one.
         if (is_cached) return {};

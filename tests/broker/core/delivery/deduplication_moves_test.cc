@@ -189,6 +189,23 @@ TEST_P(DeduplicatedMovesTest, ASuccessorThatWaitsForTheNextLeaderSurvives) {
     EXPECT_EQ(take_q(nodes.client(1)), IdList{"next"});
 }
 
+TEST_P(DeduplicatedMovesTest, ALeaderThatIsStoppingKeepsSuccessorsAndDropsOtherRepeats) {
+    upgrade();
+    declare_q(nodes.client(0), deduplicating());
+    publish_at(1, {"job", "waiting"});
+    SimClient& worker = confirming_client(nodes.node(1));
+    ASSERT_TRUE(worker.get(1, "q", false));
+    nodes.node(0).core().begin_stop(nodes.node(0).clock().now());
+    nodes.node(0).end_turn();
+    worker.ack(1, 1);
+    send_job(worker, "job", "next");
+    send_job(worker, "waiting", "repeat");
+    nodes.advance(Milliseconds{300});
+    nodes.crash(0);
+    fail_over(0);
+    EXPECT_EQ(take_q(nodes.client(1)), (IdList{"waiting", "next"}));
+}
+
 TEST_P(DeduplicatedMovesTest, ASuccessorFromAnotherConnectionSurvivesAFailoverOnce) {
     upgrade();
     declare_q(nodes.client(0), deduplicating());
