@@ -169,7 +169,8 @@ class SourceAtAnotherNode(OperateCase):
         await_true(lambda: "is nacked" in str(self.status()), self.status, 0.2)
 
     def status(self):
-        return json.loads(self.ctl(self.node, "shovel_status", "--formatter", "json"))[0]
+        return json.loads(self.ctl(self.node, "shovel_status", "state", "node",
+                                   "termination_reason", "--formatter", "json"))[0]
 
     def await_depth(self, queue, count):
         def depth():
