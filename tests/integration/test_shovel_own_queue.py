@@ -3,6 +3,7 @@
 import shutil
 import tempfile
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 import released
 from leveret_broker import LEVERET, main, needs_own_broker
@@ -60,10 +61,54 @@ class OwnQueueName(unittest.TestCase):
         names = {define(edge, central.uri, name) for edge in edges for name in ("a.b", "a_b")}
         self.assertEqual(8, len(names))
 
-    def test_brokers_with_one_cluster_name_warn(self):
+    def assert_each_gets_all(self, central, edges):
+        self.assertEqual(len(edges), len({own_queue(edge) for edge in edges}))
+        broadcast(central, 20)
+        for edge in edges:
+            self.assertEqual(numbers(20), bodies(receive(edge.channel(), 20)))
+
+    def test_brokers_with_one_cluster_name_each_get_all_messages(self):
         central, one, other = (Leveret(self, name) for name in ("central", "edge", "edge"))
-        self.assertEqual(define(one, central.uri), define(other, central.uri))
-        eventually(lambda: "second consumer" in other.do("GET", "/shovels")[0].get("warning", ""))
+        names = [define(edge, central.uri) for edge in (one, other)]
+        self.assert_each_gets_all(central, [one, other])
+        for edge in (one, other):
+            edge.broker.stop()
+        broadcast(central, 3)
+        for edge, name in ((other, names[1]), (one, names[0])):
+            edge.start()
+            self.assertEqual(name, own_queue(edge))
+            self.assertEqual(numbers(3), bodies(receive(edge.channel(), 3)))
+
+    def test_brokers_with_one_cluster_name_may_start_their_shovels_at_once(self):
+        central, edges = Leveret(self, "central"), [Leveret(self, "edge") for _ in range(4)]
+        with ThreadPoolExecutor(len(edges)) as pool:
+            list(pool.map(lambda edge: define(edge, central.uri), edges))
+        self.assert_each_gets_all(central, edges)
+        self.assertEqual(len(edges), len(queues(central)))
+
+    def test_a_broker_leaves_its_queue_to_one_that_has_replaced_it(self):
+        central, one, other = (Leveret(self, name) for name in ("central", "edge", "edge"))
+        uri = central.uri + "?heartbeat=1"
+        first = define(one, uri)
+        one.broker.stop()
+        self.assertEqual(first, define(other, uri))
+        one.start()
+        eventually(lambda: "it waits" in one.do("GET", "/shovels")[0].get("warning", ""))
+        self.assert_each_gets_all(central, [one, other])
+        self.assertEqual(first, own_queue(other))
+
+    def test_a_broker_keeps_its_queue_when_a_dead_consumer_ends(self):
+        central, edge = Leveret(self, "central"), Leveret(self, "edge")
+        first = define(edge, central.uri)
+        edge.broker.stop()
+        dead = central.channel()
+        dead.basic_consume(first, lambda *_: None)
+        broadcast(central, 3)
+        edge.start()
+        eventually(lambda: "it waits" in edge.do("GET", "/shovels")[0].get("warning", ""))
+        dead.close()
+        self.assertEqual(first, own_queue(edge))
+        self.assertEqual(numbers(3), bodies(receive(edge.channel(), 3)))
 
     def test_the_source_names_the_queue_if_a_permission_is_missing(self):
         central, edge = Leveret(self, "central"), Leveret(self, "edge")

@@ -49,6 +49,8 @@ struct Subscription {
     bool is_exclusive = false;
     /// The queue may end with its last consumer.
     bool may_be_auto_delete = false;
+    /// The consumer is exclusive.
+    bool excludes_others = false;
 };
 
 /// Explains that a body exceeds EndpointContext::body_bytes_max.

@@ -19,6 +19,14 @@ constexpr std::int64_t kOwnQueueExpiryMs = std::int64_t{7} * 24 * 3600 * 1000;
 constexpr std::size_t kOwnQueuesMax = 16;
 /// The name must be short enough to appear whole in the source's errors.
 constexpr std::size_t kShownNameMax = 48;
+/// A source ends a dead connection after three heartbeats at most. With the default heartbeat, this
+/// also covers the 75 seconds in which a RabbitMQ cluster notices that a node has failed.
+constexpr int kHeartbeatsOfDeadConsumer = 8;
+constexpr Milliseconds kOccupiedPollDelay{200};
+
+std::string read_by_another(const Bytes& queue) {
+    return fmt::format("another broker with the same cluster_name reads '{}'", queue);
+}
 
 /// A queue whose node is down gives 404 too, with another text.
 bool is_missing_queue(const EndpointError& error) {
@@ -61,6 +69,13 @@ void OwnQueues::forget_source() {
     rebind_at_.reset();
     rebind_error_.clear();
     is_shared_ = false;
+    if (claim_ == Claim::taken) claim_ = Claim::doubted;
+    occupied_since_ = find_at_ = std::nullopt;
+}
+
+/// Brokers refuse an exclusive consumer at a queue with a single active consumer.
+bool OwnQueues::needs_exclusive_consumer() const {
+    return claim_ == Claim::taken && !end_.queue_arguments.find("x-single-active-consumer");
 }
 
 /// Every name is tried, because different URIs may lead to one broker.
@@ -79,7 +94,7 @@ void OwnQueues::find(std::size_t index) {
         }
         if (reply.has_value()) {
             std::rotate(queues().begin(), at, at + 1);
-            return use(std::get<amqp::QueueDeclareOk>(*reply));
+            return use_stored(std::get<amqp::QueueDeclareOk>(*reply));
         }
         const bool is_missing = is_missing_queue(reply.error());
         const bool was_here = at->uri == uri_;
@@ -100,7 +115,8 @@ void OwnQueues::find_by_name() {
     source_->call(kSetupChannel, passive, [this](const AmqpEndpoint::Reply& reply) {
         if (reply.has_value()) return remember(std::get<amqp::QueueDeclareOk>(*reply));
         if (is_missing_queue(reply.error())) return declare(name_, true);
-        is_forbidden(reply.error()) ? use_server_name(reply.error()) : failed_(reply.error().text);
+        is_forbidden(reply.error()) ? use_server_name(reply.error().text)
+                                    : failed_(reply.error().text);
     });
 }
 
@@ -130,7 +146,7 @@ void OwnQueues::declare(const Bytes& name, bool with_arguments) {
             return is_named && is_new ? check_permissions(queue) : remember(queue);
         }
         if (reply.error().code == 406 && may_retry) return leave_out_arguments(reply.error().text);
-        if (is_named && is_forbidden(reply.error())) return use_server_name(reply.error());
+        if (is_named && is_forbidden(reply.error())) return use_server_name(reply.error().text);
         failed_(reply.error().text);
     };
     source_->call(kSetupChannel, method, on_reply);
@@ -144,7 +160,7 @@ void OwnQueues::check_permissions(const amqp::QueueDeclareOk& queue) {
     const auto on_checked = [this, queue](const EndpointError* error) {
         if (!error || !is_forbidden(*error)) return remember(queue);
         const amqp::QueueDelete deletion{.queue = name_, .if_empty = true};
-        source_->call(kSetupChannel, deletion, [this, cause = *error](const auto&) {
+        source_->call(kSetupChannel, deletion, [this, cause = error->text](const auto&) {
             use_server_name(cause);
         });
     };
@@ -155,15 +171,17 @@ bool OwnQueues::is_forbidden(const EndpointError& error) const {
     return error.code == 403 && error.text.find(name_) != std::string::npos;
 }
 
-void OwnQueues::use_server_name(const EndpointError& error) {
+void OwnQueues::use_server_name(const std::string& reason) {
     context_.warn(
         "the source names the shovel's queue, which this broker cannot find again if it loses its "
         "data: " +
-        error.text);
+        reason);
     declare({}, true);
 }
 
 void OwnQueues::remember(const amqp::QueueDeclareOk& queue) {
+    if (queue.consumer_count > 0) return use_server_name(read_by_another(queue.queue));
+    claim_ = queue.queue == name_ ? Claim::taken : Claim::settled;
     if (queues().size() >= kOwnQueuesMax) queues().pop_back();
     queues().insert(
         queues().begin(), {queue.queue, uri_, binding().exchange, binding().routing_key});
@@ -171,7 +189,28 @@ void OwnQueues::remember(const amqp::QueueDeclareOk& queue) {
     use(queue);
 }
 
+/// Another consumer belongs to a dead connection of this shovel, or to a broker that has taken the
+/// queue. The shovel waits until the source would have ended the former, and leaves no backlog
+/// behind. Without heartbeats it cannot tell them apart, and consumes at once.
+void OwnQueues::use_stored(const amqp::QueueDeclareOk& queue) {
+    if (!end_.exchange || !queue.queue.starts_with(kShovelQueuePrefix) || queue.consumer_count == 0)
+        return use(queue);
+    if (claim_ == Claim::doubted) return leave();
+    const Milliseconds patience = kHeartbeatsOfDeadConsumer * source_->heartbeat();
+    if (patience.count() == 0) return use(queue);
+    if (!occupied_since_) occupied_since_ = now();
+    if (now() >= *occupied_since_ + patience && queue.message_count == 0) return leave();
+    find_at_ = now() + kOccupiedPollDelay;
+}
+
+void OwnQueues::leave() {
+    const std::string reason = read_by_another(queues().front().name);
+    queues().erase(queues().begin());
+    use_server_name(reason);
+}
+
 void OwnQueues::use(const amqp::QueueDeclareOk& queue) {
+    occupied_since_.reset();
     queue_ = queue;
     queues().front().uri = uri_;
     if (!end_.exchange) return unbind_old();
@@ -180,7 +219,11 @@ void OwnQueues::use(const amqp::QueueDeclareOk& queue) {
 }
 
 void OwnQueues::refresh() {
-    if (rebind_at_ && context_.endpoints.clock.now().monotonic >= *rebind_at_) bind_again();
+    if (find_at_ && now() >= *find_at_) {
+        find_at_.reset();
+        find(0);
+    }
+    if (rebind_at_ && now() >= *rebind_at_) bind_again();
     const std::vector<OwnQueue>& stored = context_.stored_queues;
     if (!awaits_storing_ || std::ranges::count(stored, queue_.queue, &OwnQueue::name) == 0) return;
     awaits_storing_ = false;
@@ -204,7 +247,7 @@ void OwnQueues::bind() {
 }
 
 void OwnQueues::on_bound() {
-    rebind_at_ = context_.endpoints.clock.now().monotonic + rebind_delay_;
+    rebind_at_ = now() + rebind_delay_;
     ready_(queue_);
 }
 
@@ -215,7 +258,7 @@ void OwnQueues::bind_again() {
     source_->call(kSetupChannel, binding(), [this](const AmqpEndpoint::Reply& reply) {
         if (!source_) return;
         rebind_error_ = reply.has_error() ? reply.error().text : "";
-        rebind_at_ = context_.endpoints.clock.now().monotonic + rebind_delay_;
+        rebind_at_ = now() + rebind_delay_;
         const amqp::QueueDeclare passive{.queue = queue_.queue, .passive = true};
         source_->call(kSetupChannel, passive, [this](const AmqpEndpoint::Reply& counted) {
             is_shared_ =
@@ -239,10 +282,11 @@ void OwnQueues::unbind_old() {
 
 std::string OwnQueues::warning() const {
     if (!rebind_error_.empty()) return "its queue cannot be bound: " + rebind_error_;
+    if (occupied_since_ && !queues().empty())
+        return fmt::format("it waits until no other consumer reads '{}'", queues().front().name);
     if (is_shared_)
         return fmt::format(
-            "its queue '{}' has a second consumer, which takes a part of the messages; each broker "
-            "needs its own cluster_name",
+            "its queue '{}' has a second consumer, which takes a part of the messages",
             queue_.queue);
     const std::size_t first_unread = end_.exchange ? 1 : 0;
     if (queues().size() <= first_unread) return {};

@@ -75,6 +75,7 @@ public:
 
     void refresh() override {
         bridge_->refresh();
+        if (transfer().is_ready()) own_queues_.on_consuming();
         own_queues_.refresh();
         if (is_exclusive_ && remembers_queues_ && exclusive_queue_.hand_over() &&
             transfer().held() == 0)
@@ -187,7 +188,8 @@ private:
                  .consumer_tag = consumer_tag(),
                  .arguments = consumer_arguments_,
                  .is_exclusive = is_exclusive_,
-                 .may_be_auto_delete = end.queue.has_value()});
+                 .may_be_auto_delete = end.queue.has_value(),
+                 .excludes_others = own_queues_.needs_exclusive_consumer()});
         };
         if (is_exclusive_) return exclusive_queue_.prepare(source, uri, consume);
         if (!end.queue) return own_queues_.prepare(source, uri, consume);
