@@ -52,4 +52,13 @@ std::size_t unicode_sequence_size(ByteView bytes) {
     return surrogate || code_point > kLast ? 0 : size;
 }
 
+bool is_unicode(ByteView bytes) {
+    while (!bytes.empty()) {
+        const std::size_t size = unicode_sequence_size(bytes);
+        if (size == 0) return false;
+        bytes.remove_prefix(size);
+    }
+    return true;
+}
+
 }  // namespace lvt

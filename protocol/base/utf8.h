@@ -12,4 +12,7 @@ bool is_utf8(ByteView text);
 /// The octets of the UTF-8 sequence for a Unicode character that `bytes`, which are not empty, begin with; 0 where there is none.
 std::size_t unicode_sequence_size(ByteView bytes);
 
+/// Returns whether the bytes are UTF-8 as Unicode defines it, which JSON requires.
+bool is_unicode(ByteView bytes);
+
 }  // namespace lvt

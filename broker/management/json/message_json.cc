@@ -58,15 +58,6 @@ std::optional<ByteView> text_of(const amqp::Properties& all, std::uint16_t flag)
 /// Base64 turns each three octets of it into four.
 constexpr std::size_t kSliceBytes = 3 * 16 * 1024;
 
-bool is_unicode(ByteView bytes) {
-    while (!bytes.empty()) {
-        const std::size_t size = unicode_sequence_size(bytes);
-        if (size == 0) return false;
-        bytes.remove_prefix(size);
-    }
-    return true;
-}
-
 /// Of a text that was cut: its last character goes where a part of it is missing.
 ByteView without_part_of_character(ByteView text) {
     constexpr std::size_t kPartMax = 3;

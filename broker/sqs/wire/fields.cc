@@ -9,19 +9,6 @@
 
 namespace lvt::sqs {
 
-namespace {
-
-bool is_unicode(ByteView text) {
-    while (!text.empty()) {
-        const std::size_t size = unicode_sequence_size(text);
-        if (size == 0) return false;
-        text.remove_prefix(size);
-    }
-    return true;
-}
-
-}  // namespace
-
 namespace json = boost::json;
 
 namespace {

@@ -205,10 +205,27 @@ std::vector<MessageAttribute> attributes_of(const broker::Message& message) {
     return out;
 }
 
+/// A request names an attribute, all that start with a text, or all.
+struct NamePattern {
+    explicit NamePattern(ByteView text) {
+        if (text == "All" || text == "ALL" || text == "*") text = ".*";
+        is_prefix = text.ends_with(".*");
+        start = is_prefix ? text.substr(0, text.size() - 2) : text;
+    }
+
+    /// Returns the part of the name that must equal `start`.
+    ByteView compared(ByteView name) const {
+        return is_prefix ? name.substr(0, start.size()) : name;
+    }
+
+    ByteView start;
+    bool is_prefix = false;
+};
+
 bool is_wanted(const std::vector<Bytes>& wanted, ByteView name) {
     return std::any_of(wanted.begin(), wanted.end(), [&](const Bytes& one) {
-        if (one == "All" || one == "ALL" || one == "*" || one == name) return true;
-        return one.ends_with(".*") && name.starts_with(ByteView(one).substr(0, one.size() - 2));
+        const NamePattern pattern(one);
+        return pattern.compared(name) == pattern.start;
     });
 }
 
@@ -221,14 +238,12 @@ void select_attributes(std::vector<MessageAttribute>& all, const std::vector<Byt
     // Each pattern selects a range. This has the end of the longest range that starts at a place.
     std::vector<std::size_t> ends(all.size() + 1);
     for (const ByteView one : wanted) {
-        if (one == "All" || one == "ALL" || one == "*") return;
-        const bool is_prefix = one.ends_with(".*");
-        const ByteView start = is_prefix ? one.substr(0, one.size() - 2) : one;
+        const NamePattern pattern(one);
         const auto compared = [&](const MessageAttribute& attribute) {
-            return ByteView(attribute.name).substr(0, is_prefix ? start.size() : ByteView::npos);
+            return pattern.compared(attribute.name);
         };
-        const auto first = std::ranges::lower_bound(all, start, {}, compared);
-        const auto last = std::ranges::upper_bound(all, start, {}, compared);
+        const auto first = std::ranges::lower_bound(all, pattern.start, {}, compared);
+        const auto last = std::ranges::upper_bound(all, pattern.start, {}, compared);
         std::size_t& end = ends[static_cast<std::size_t>(first - all.begin())];
         end = std::max(end, static_cast<std::size_t>(last - all.begin()));
     }
