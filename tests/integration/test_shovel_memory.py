@@ -1,5 +1,6 @@
 """Links take turns with large messages, and keep none in memory while they wait."""
 
+import contextlib
 import re
 import signal
 import time
@@ -16,6 +17,16 @@ WATERMARK = "vm_memory_high_watermark.absolute=100MB"
 def peak_bytes(peer):
     status = Path(f"/proc/{peer.broker.process.pid}/status").read_text()
     return int(re.search(r"VmHWM:\s*(\d+)", status)[1]) * 1024
+
+
+def spilled_bytes(peer):
+    """Returns the size of the open files in the data directory that have no name."""
+    total = 0
+    for link in Path(f"/proc/{peer.broker.process.pid}/fd").iterdir():
+        with contextlib.suppress(OSError):
+            if link.readlink().parent == peer.broker.data_dir and link.stat().st_nlink == 0:
+                total += link.stat().st_size
+    return total
 
 
 def large(name, megabytes):
@@ -125,6 +136,20 @@ class Memory(unittest.TestCase):
         there = silent.channel()
         self.assertEqual(6, depth(there))
         self.assertTrue([large(name, 12) for name in names] == sorted(bodies(receive(there, 6))))
+
+    def test_waiting_links_take_no_space_that_the_disk_alarm_needs(self):
+        far = Leveret(self, "far")
+        channel = far.channel()
+        channel.queue_declare("q", arguments={"x-max-length": 0, "x-overflow": "reject-publish"})
+        tight = Leveret(self, "tight", "disk_free_limit.absolute=1000000GB")
+        roomy = Leveret(self, "roomy")
+        for name, peer in (("tight", tight), ("roomy", roomy)):
+            channel.queue_declare(name)
+            channel.basic_publish("", name, large(name, 1))
+            shovel(peer, name, far.uri, name, far.uri)
+            await_blocked(peer, 1)
+        eventually(lambda: spilled_bytes(roomy) >= MB)
+        self.assertEqual(0, spilled_bytes(tight))
 
     def test_a_queue_does_not_expire_after_its_link_has_given_messages_back(self):
         peer, far = Leveret(self, "one", WATERMARK), Leveret(self, "far")

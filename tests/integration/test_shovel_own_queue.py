@@ -29,7 +29,9 @@ def broadcast(central, count):
 
 
 def queues(peer):
-    return [row["name"] for row in peer.do("GET", "/queues")]
+    """Waits until no shovel holds a lock."""
+    return eventually(lambda: [row["name"] for row in peer.do("GET", "/queues")],
+                      lambda names: not any(name.endswith(".lock") for name in names))
 
 
 @needs_own_broker
@@ -67,8 +69,18 @@ class OwnQueueName(unittest.TestCase):
         for edge in edges:
             self.assertEqual(numbers(20), bodies(receive(edge.channel(), 20)))
 
-    def test_brokers_with_one_cluster_name_each_get_all_messages(self):
-        central, one, other = (Leveret(self, name) for name in ("central", "edge", "edge"))
+    def clones(self, count):
+        return [Leveret(self, "edge", "node_name=rabbit@edge") for _ in range(count)]
+
+    def test_a_broker_with_another_node_name_leaves_the_queue_of_an_absent_one(self):
+        central = Leveret(self, "central")
+        one, other = (Leveret(self, "edge", f"node_name=rabbit@{name}") for name in "ab")
+        first = define(one, central.uri)
+        one.broker.stop()
+        self.assertNotEqual(first, define(other, central.uri))
+
+    def test_clones_each_get_all_messages(self):
+        central, (one, other) = Leveret(self, "central"), self.clones(2)
         names = [define(edge, central.uri) for edge in (one, other)]
         self.assert_each_gets_all(central, [one, other])
         for edge in (one, other):
@@ -79,25 +91,36 @@ class OwnQueueName(unittest.TestCase):
             self.assertEqual(name, own_queue(edge))
             self.assertEqual(numbers(3), bodies(receive(edge.channel(), 3)))
 
-    def test_brokers_with_one_cluster_name_may_start_their_shovels_at_once(self):
-        central, edges = Leveret(self, "central"), [Leveret(self, "edge") for _ in range(4)]
+    def test_clones_may_start_their_shovels_at_once(self):
+        central, edges = Leveret(self, "central"), self.clones(4)
+        keys = {"reconnect-delay": 0, "src-queue-args": {"x-single-active-consumer": True}}
         with ThreadPoolExecutor(len(edges)) as pool:
-            list(pool.map(lambda edge: define(edge, central.uri), edges))
+            list(pool.map(lambda edge: define(edge, central.uri, **keys), edges))
         self.assert_each_gets_all(central, edges)
         self.assertEqual(len(edges), len(queues(central)))
 
-    def test_a_broker_leaves_its_queue_to_one_that_has_replaced_it(self):
-        central, one, other = (Leveret(self, name) for name in ("central", "edge", "edge"))
-        uri = central.uri + "?heartbeat=1"
-        first = define(one, uri)
-        one.broker.stop()
-        self.assertEqual(first, define(other, uri))
-        one.start()
-        eventually(lambda: "it waits" in one.do("GET", "/shovels")[0].get("warning", ""))
-        self.assert_each_gets_all(central, [one, other])
-        self.assertEqual(first, own_queue(other))
+    def test_a_clone_leaves_the_queue_of_a_shovel_that_waits_for_its_destination(self):
+        central, far = Leveret(self, "central"), Leveret(self, "far")
+        one, other = self.clones(2)
+        first = define(one, central.uri, **{"dest-uri": far.uri})
+        far.broker.stop()
+        eventually(lambda: central.ask("GET", f"/queues/%2F/{first}.lock").status == 200)
+        broadcast(central, 3)
+        self.assertNotEqual(first, define(other, central.uri))
+        far.start()
+        self.assertEqual(numbers(3), bodies(receive(far.channel(), 3)))
 
-    def test_a_broker_keeps_its_queue_when_a_dead_consumer_ends(self):
+    def test_a_clone_gives_an_inherited_queue_back_to_its_owner(self):
+        central, (one, other) = Leveret(self, "central"), self.clones(2)
+        first = define(one, central.uri)
+        one.broker.stop()
+        self.assertEqual(first, define(other, central.uri))
+        one.start()
+        eventually(lambda: own_queue(other) != first)
+        self.assert_each_gets_all(central, [one, other])
+        self.assertEqual(first, own_queue(one))
+
+    def test_a_broker_keeps_its_queue_beside_a_dead_consumer(self):
         central, edge = Leveret(self, "central"), Leveret(self, "edge")
         first = define(edge, central.uri)
         edge.broker.stop()
@@ -105,10 +128,16 @@ class OwnQueueName(unittest.TestCase):
         dead.basic_consume(first, lambda *_: None)
         broadcast(central, 3)
         edge.start()
-        eventually(lambda: "it waits" in edge.do("GET", "/shovels")[0].get("warning", ""))
+        eventually(lambda: "second consumer" in edge.do("GET", "/shovels")[0].get("warning", ""))
         dead.close()
         self.assertEqual(first, own_queue(edge))
         self.assertEqual(numbers(3), bodies(receive(edge.channel(), 3)))
+
+    def test_the_lock_costs_no_queue_of_a_limit(self):
+        central, edge = Leveret(self, "central"), Leveret(self, "edge")
+        central.do("PUT", "/vhost-limits/%2F/max-queues", {"value": 1})
+        define(edge, central.uri)
+        self.assert_each_gets_all(central, [edge])
 
     def test_the_source_names_the_queue_if_a_permission_is_missing(self):
         central, edge = Leveret(self, "central"), Leveret(self, "edge")

@@ -64,6 +64,12 @@ public:
     std::uint64_t memory_used_bytes() const;
     std::uint64_t memory_limit_bytes() const { return limits_.memory_bytes; }
     std::uint64_t disk_free_limit_bytes() const { return limits_.disk_free_bytes; }
+    /// Returns the free space that is enough to end a disk alarm.
+    std::uint64_t disk_alarm_bytes() const {
+        return limits_.disk_free_bytes == 0
+                   ? 0
+                   : limits_.disk_free_bytes + limits_.disk_reserve_bytes / 4 * 5;
+    }
     // As WatchLimits; looked at at once.
     void set_memory_limit(std::uint64_t bytes);
     void set_disk_free_limit(std::uint64_t bytes);

@@ -85,6 +85,7 @@ public:
         std::error_code error;
         parts.spill_directory =
             config.data_dir.empty() ? std::filesystem::temp_directory_path(error) : config.data_dir;
+        parts.disk_alarm_bytes = [this] { return node_.watch->disk_alarm_bytes(); };
         if (node_.member) join(*node_.member, parts);
         links_ = std::make_unique<LinkSupervisor>(std::move(parts));
         node_.parts.add(*links_);
@@ -101,18 +102,21 @@ private:
     /// It uses no definitions, because several brokers may import the same ones.
     Bytes identity() const {
         const Config& config = node_.config;
-        const bool has_default_name = std::ranges::any_of(config.settings, [](const Setting& one) {
-            return one.key == "cluster_name" && one.source == "default";
-        });
-        if (!has_default_name && !config.server.cluster_name.empty())
-            return config.server.cluster_name;
+        const auto is_configured = [&config](std::string_view key) {
+            return std::ranges::any_of(config.settings, [key](const Setting& one) {
+                return one.key == key && one.source != "default";
+            });
+        };
+        const Bytes cluster = is_configured("cluster_name") ? config.server.cluster_name : "";
         Bytes name = config.node_name;
         if (node_.member) {
             const ClusterStatus status = node_.member->server().status();
             for (const ClusterStatus::Node& one : status.nodes)
                 if (!one.name.empty()) name = std::min(name, one.name);
-            return name;
+            return cluster + '\n' + name;
         }
+        name = cluster + '\n' + name;
+        if (!cluster.empty() && is_configured("node_name")) return name;
         // The brokers of one host have the same default name.
         if (!config.data_dir.empty()) {
             std::error_code error;

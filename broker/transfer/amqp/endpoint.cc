@@ -103,13 +103,13 @@ public:
         method.mandatory = mandatory;
         send(number, std::move(method));
         amqp::encode_header_frame(output(), number, message.body.size(), message.properties);
-        const std::size_t part = frame_max - amqp::kFrameOverheadBytes;
+        const std::size_t part = frame_max_ - amqp::kFrameOverheadBytes;
         ByteView rest = message.body;
         for (; rest.size() > part; rest.remove_prefix(part)) {
-            amqp::encode_body_frames(output(), number, rest.substr(0, part), frame_max);
+            amqp::encode_body_frames(output(), number, rest.substr(0, part), frame_max_);
             split_output();
         }
-        amqp::encode_body_frames(output(), number, rest, frame_max);
+        amqp::encode_body_frames(output(), number, rest, frame_max_);
     }
 
     void listen(std::uint16_t number, ChannelEvents events) {
@@ -160,9 +160,9 @@ public:
         ++*counted_;
     }
 
+    std::uint32_t frame_max() const { return frame_max_; }
+
     std::uint16_t channel_max = 0;
-    std::uint32_t frame_max = kEndpointFrameMax;
-    Milliseconds heartbeat{0};
     Bytes blocked_reason;
     amqp::Table server_properties;
 
@@ -217,9 +217,9 @@ private:
             phase_ == Phase::opening ? Milliseconds(uri_.url.connection_timeout_ms) : kReplyTimeout;
         if ((phase_ != Phase::open || pending_calls_ > 0) && time - waiting_since_ > timeout)
             return on_broken("the server does not answer");
-        if (heartbeat.count() > 0 && time - received_at_ > 2 * heartbeat + kEndpointTick)
+        if (heartbeat_.count() > 0 && time - received_at_ > 2 * heartbeat_ + kEndpointTick)
             return on_broken("the server has missed its heartbeats");
-        if (heartbeat.count() > 0 && time - sent_at_ >= heartbeat / 2 && unsent_bytes() == 0)
+        if (heartbeat_.count() > 0 && time - sent_at_ >= heartbeat_ / 2 && unsent_bytes() == 0)
             output().append("\x08\0\0\0\0\0\0\xCE", amqp::kFrameOverheadBytes);
         if (phase_ != Phase::ended) arm();
     }
@@ -321,14 +321,14 @@ private:
 
     void tune(const amqp::ConnectionTune& offer) {
         const AmqpUrl& url = uri_.url;
-        frame_max = std::max(
+        frame_max_ = std::max(
             lower_limit(lower_limit(offer.frame_max, url.frame_max), kEndpointFrameMax),
             amqp::kFrameMaxLowest);
         const std::uint16_t seconds = url.heartbeat.value_or(
             uri_.local ? 0 : lower_limit(offer.heartbeat, kDefaultHeartbeatSeconds));
-        heartbeat = std::chrono::seconds(seconds);
+        heartbeat_ = std::chrono::seconds(seconds);
         channel_max = lower_limit(offer.channel_max, url.channel_max);
-        write(0, amqp::ConnectionTuneOk{channel_max, frame_max, seconds});
+        write(0, amqp::ConnectionTuneOk{channel_max, frame_max_, seconds});
         amqp::ConnectionOpen open;
         open.virtual_host = url.virtual_host;
         write(0, open);
@@ -428,7 +428,9 @@ private:
     /// This input came behind that body's header.
     Bytes unread_;
     bool pause_wanted_ = false;
+    std::uint32_t frame_max_ = kEndpointFrameMax;
     std::size_t pending_calls_ = 0;
+    Milliseconds heartbeat_{0};
     Milliseconds received_at_{0};
     Milliseconds sent_at_{0};
     Milliseconds waiting_since_{0};
@@ -486,9 +488,7 @@ std::size_t AmqpEndpoint::output_memory() const { return connection_->output_mem
 
 std::uint16_t AmqpEndpoint::channel_max() const { return connection_->channel_max; }
 
-std::uint32_t AmqpEndpoint::frame_max() const { return connection_->frame_max; }
-
-Milliseconds AmqpEndpoint::heartbeat() const { return connection_->heartbeat; }
+std::uint32_t AmqpEndpoint::frame_max() const { return connection_->frame_max(); }
 
 const Bytes& AmqpEndpoint::blocked_reason() const { return connection_->blocked_reason; }
 

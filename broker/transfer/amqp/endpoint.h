@@ -111,8 +111,6 @@ public:
     /// These two return the negotiated limits. A channel_max of 0 is no limit.
     std::uint16_t channel_max() const;
     std::uint32_t frame_max() const;
-    /// Returns the negotiated interval, or 0 without heartbeats.
-    Milliseconds heartbeat() const;
     /// Returns the reason of connection.blocked, or an empty string.
     const Bytes& blocked_reason() const;
     /// Returns the table of connection.start, which has `cluster_name` and `product`.

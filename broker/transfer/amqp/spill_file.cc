@@ -14,7 +14,7 @@ namespace {
 
 /// A file of this size gets a successor, so that its space is freed although the link keeps waiting.
 constexpr std::uint64_t kSpillFileBytes = 16 * 1024 * 1024;
-/// This much of the volume, or a quarter of it, stays free. The default disk alarm comes later.
+/// This much of the volume, or a quarter of it, stays free.
 constexpr std::uint64_t kSparedDiskBytes = 512 * 1024 * 1024;
 constexpr std::uint64_t kSparedDiskDivisor = 4;
 
@@ -28,13 +28,14 @@ OwnedFd open_unnamed(const std::string& directory) {
     return named;
 }
 
-bool has_disk_room(const OwnedFd& file, std::uint64_t bytes) {
+/// Spilled bytes must not raise the disk alarm, which would block the links that free them.
+bool has_disk_room(const OwnedFd& file, std::uint64_t bytes, std::uint64_t alarm_bytes) {
     struct statvfs volume {};
     // A file system that reports no size has no limit, or fails the write.
     if (::fstatvfs(file.get(), &volume) != 0 || volume.f_blocks == 0) return true;
     const std::uint64_t spared = std::min<std::uint64_t>(
         kSparedDiskBytes, volume.f_blocks * volume.f_frsize / kSparedDiskDivisor);
-    return volume.f_bavail * volume.f_frsize >= bytes + spared;
+    return volume.f_bavail * volume.f_frsize >= bytes + std::max(spared, alarm_bytes + spared / 8);
 }
 
 /// Repeats pread() or pwrite() until all bytes are done.
@@ -68,7 +69,8 @@ std::shared_ptr<const SpilledBytes> SpillFile::write(ByteView bytes) {
         file_ = file = std::make_shared<const OwnedFd>(std::move(opened));
         end_ = 0;
     }
-    if (!has_disk_room(*file, bytes.size())) return fail("the disk is nearly full");
+    if (!has_disk_room(*file, bytes.size(), place_.alarm_bytes))
+        return fail("the disk is nearly full");
     if (!complete_io(::pwrite, *file, bytes.data(), bytes.size(), end_))
         return fail(std::strerror(errno));
     place_.error.clear();

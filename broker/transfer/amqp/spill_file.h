@@ -30,6 +30,8 @@ struct SpilledBytes {
 struct SpillPlace {
     /// If it is empty, everything stays in memory.
     std::string directory;
+    /// There may be a disk alarm when less than this is free.
+    std::uint64_t alarm_bytes = 0;
     /// Says why the last write has failed. It is empty after a success.
     std::string error;
 };

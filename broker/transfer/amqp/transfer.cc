@@ -265,7 +265,6 @@ void Transfer::subscribe() {
     consume.consumer_tag = consumer_tag_ =
         subscription_.consumer_tag.empty() ? "transfer" : subscription_.consumer_tag;
     consume.no_ack = options_.ack_mode == AckMode::no_ack;
-    consume.exclusive = subscription_.excludes_others;
     consume.arguments = consumer_arguments();
     source_->call(
         kTransferChannel, consume, [this, alive = std::weak_ptr(attachment_)](const auto& reply) {

@@ -95,12 +95,18 @@ void LinkRunner::set_limits(std::uint64_t watermark) {
 }
 
 void LinkRunner::apply(
-    std::vector<Wanted> wanted, std::set<LinkId> defined, std::uint64_t watermark) {
+    std::vector<Wanted> wanted, std::set<LinkId> defined, std::uint64_t watermark,
+    std::uint64_t disk_alarm_bytes) {
     const std::lock_guard lock(shared_->mutex);
     ++shared_->unapplied;
     shared_->idle = false;
-    loop_.post([this, wanted = std::move(wanted), defined = std::move(defined), watermark] {
+    loop_.post([this,
+                wanted = std::move(wanted),
+                defined = std::move(defined),
+                watermark,
+                disk_alarm_bytes] {
         set_limits(watermark);
+        endpoints_.spill_place.alarm_bytes = disk_alarm_bytes;
         replace(wanted, defined);
         tick();
         const std::lock_guard applied(shared_->mutex);

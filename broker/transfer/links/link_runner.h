@@ -49,8 +49,11 @@ public:
     LinkRunner& operator=(const LinkRunner&) = delete;
 
     /// Runs exactly the `wanted` links. A running link that is not among the `defined` retires.
-    /// The links' limits derive from the memory `watermark`, where 0 means that there is none.
-    void apply(std::vector<Wanted> wanted, std::set<LinkId> defined, std::uint64_t watermark);
+    /// The links' limits derive from the memory `watermark`, where 0 means that there is none,
+    /// and from the disk alarm's limit.
+    void apply(
+        std::vector<Wanted> wanted, std::set<LinkId> defined, std::uint64_t watermark,
+        std::uint64_t disk_alarm_bytes);
     /// Estimates the memory that the links hold, and that this broker's queues hold for them.
     std::uint64_t memory_bytes() const { return memory_bytes_; }
     /// The reports are at most a few hundred milliseconds old.

@@ -285,7 +285,8 @@ private:
                 [this] { check(); },
                 parts.on_fatal,
                 parts.spill_directory});
-        runner_->apply(std::move(wanted), std::move(defined), parts.watermark());
+        runner_->apply(
+            std::move(wanted), std::move(defined), parts.watermark(), parts.disk_alarm_bytes());
         return true;
     }
 

@@ -60,6 +60,8 @@ public:
         std::function<void(Error)> on_fatal = nullptr;
         /// Waiting links keep their messages in unnamed files here.
         std::string spill_directory = {};
+        /// Returns the free bytes below which there may be a disk alarm.
+        std::function<std::uint64_t()> disk_alarm_bytes = [] { return 0; };
         // These two are empty without a cluster.
         std::function<LinkMembers()> members = nullptr;
         /// Collects encode_link_statuses(local()) from the other members that reply.

@@ -19,13 +19,10 @@ constexpr std::int64_t kOwnQueueExpiryMs = std::int64_t{7} * 24 * 3600 * 1000;
 constexpr std::size_t kOwnQueuesMax = 16;
 /// The name must be short enough to appear whole in the source's errors.
 constexpr std::size_t kShownNameMax = 48;
-/// A source ends a dead connection after three heartbeats at most. With the default heartbeat, this
-/// also covers the 75 seconds in which a RabbitMQ cluster notices that a node has failed.
-constexpr int kHeartbeatsOfDeadConsumer = 8;
-constexpr Milliseconds kOccupiedPollDelay{200};
+constexpr Milliseconds kInheritedCountDelay{1000};
 
-std::string read_by_another(const Bytes& queue) {
-    return fmt::format("another broker with the same cluster_name reads '{}'", queue);
+std::string used_by_clone(const Bytes& queue) {
+    return fmt::format("another broker with the same names uses '{}'", queue);
 }
 
 /// A queue whose node is down gives 404 too, with another text.
@@ -57,6 +54,8 @@ void OwnQueues::prepare(AmqpEndpoint& source, const LinkUri& uri, Ready ready) {
     uri_ = uri.shown;
     ready_ = std::move(ready);
     queue_ = {};
+    is_local_ = uri.local;
+    is_shared_ = false;
     // Queues at several sources may have one name, so those that were found here come first.
     std::stable_partition(
         queues().begin(), queues().end(), [&](const OwnQueue& one) { return one.uri == uri_; });
@@ -68,19 +67,12 @@ void OwnQueues::forget_source() {
     awaits_storing_ = false;
     rebind_at_.reset();
     rebind_error_.clear();
-    is_shared_ = false;
-    if (claim_ == Claim::taken) claim_ = Claim::doubted;
-    occupied_since_ = find_at_ = std::nullopt;
-}
-
-/// Brokers refuse an exclusive consumer at a queue with a single active consumer.
-bool OwnQueues::needs_exclusive_consumer() const {
-    return claim_ == Claim::taken && !end_.queue_arguments.find("x-single-active-consumer");
+    has_lock_ = false;
 }
 
 /// Every name is tried, because different URIs may lead to one broker.
 void OwnQueues::find(std::size_t index) {
-    if (index == queues().size()) return end_.exchange ? find_by_name() : ready_({});
+    if (index == queues().size()) return end_.exchange ? claim_name() : ready_({});
     const amqp::QueueDeclare passive{.queue = queues()[index].name, .passive = true};
     source_->call(kSetupChannel, passive, [this, index](const AmqpEndpoint::Reply& reply) {
         const auto at = queues().begin() + static_cast<std::ptrdiff_t>(index);
@@ -94,13 +86,13 @@ void OwnQueues::find(std::size_t index) {
         }
         if (reply.has_value()) {
             std::rotate(queues().begin(), at, at + 1);
-            return use_stored(std::get<amqp::QueueDeclareOk>(*reply));
+            return use(std::get<amqp::QueueDeclareOk>(*reply));
         }
         const bool is_missing = is_missing_queue(reply.error());
         const bool was_here = at->uri == uri_;
         if (!end_.exchange && !is_missing) return find(index + 1);
         if (!is_missing && (was_here || reply.error().code != 403))
-            return failed_(reply.error().text);
+            return failed_(reply.error().text, false);
         if (!was_here) return find(index + 1);
         context_.warn(fmt::format("its queue '{}' has expired or was deleted", at->name));
         queues().erase(at);
@@ -108,15 +100,36 @@ void OwnQueues::find(std::size_t index) {
     });
 }
 
+void OwnQueues::claim_name() {
+    if (name_.empty()) return declare({}, true);
+    if (is_local_) return find_by_name();
+    set_lock(true, [this](const AmqpEndpoint::Reply& reply) {
+        if (reply.has_value()) return find_by_name();
+        has_lock_ = false;
+        use_server_name(reply.error().code == 405 ? used_by_clone(name_) : reply.error().text);
+    });
+}
+
+void OwnQueues::set_lock(bool is_held, const AmqpEndpoint::OnReply& on_reply) {
+    if (std::exchange(has_lock_, is_held) == is_held) return;
+    amqp::QueueDeclare lock{.queue = name_ + ".lock", .exclusive = true};
+    lock.arguments.add_string("x-queue-type", "classic");
+    if (is_held) return source_->call(kSetupChannel, lock, on_reply);
+    source_->call(kSetupChannel, amqp::QueueDelete{.queue = lock.queue}, on_reply);
+}
+
 /// An existing queue is used whatever its arguments are.
 void OwnQueues::find_by_name() {
-    if (name_.empty()) return declare({}, true);
     const amqp::QueueDeclare passive{.queue = name_, .passive = true};
     source_->call(kSetupChannel, passive, [this](const AmqpEndpoint::Reply& reply) {
-        if (reply.has_value()) return remember(std::get<amqp::QueueDeclareOk>(*reply));
+        if (reply.has_value()) {
+            const auto& queue = std::get<amqp::QueueDeclareOk>(*reply);
+            is_inherited_ = queue.consumer_count == 0;
+            return is_inherited_ ? remember(queue) : use_server_name(used_by_clone(name_));
+        }
         if (is_missing_queue(reply.error())) return declare(name_, true);
         is_forbidden(reply.error()) ? use_server_name(reply.error().text)
-                                    : failed_(reply.error().text);
+                                    : failed_(reply.error().text, false);
     });
 }
 
@@ -146,8 +159,9 @@ void OwnQueues::declare(const Bytes& name, bool with_arguments) {
             return is_named && is_new ? check_permissions(queue) : remember(queue);
         }
         if (reply.error().code == 406 && may_retry) return leave_out_arguments(reply.error().text);
-        if (is_named && is_forbidden(reply.error())) return use_server_name(reply.error().text);
-        failed_(reply.error().text);
+        // The lock may have taken the last queue that a limit allows.
+        if (is_named) return use_server_name(reply.error().text);
+        failed_(reply.error().text, false);
     };
     source_->call(kSetupChannel, method, on_reply);
 }
@@ -176,12 +190,11 @@ void OwnQueues::use_server_name(const std::string& reason) {
         "the source names the shovel's queue, which this broker cannot find again if it loses its "
         "data: " +
         reason);
+    set_lock(false);
     declare({}, true);
 }
 
 void OwnQueues::remember(const amqp::QueueDeclareOk& queue) {
-    if (queue.consumer_count > 0) return use_server_name(read_by_another(queue.queue));
-    claim_ = queue.queue == name_ ? Claim::taken : Claim::settled;
     if (queues().size() >= kOwnQueuesMax) queues().pop_back();
     queues().insert(
         queues().begin(), {queue.queue, uri_, binding().exchange, binding().routing_key});
@@ -189,41 +202,20 @@ void OwnQueues::remember(const amqp::QueueDeclareOk& queue) {
     use(queue);
 }
 
-/// Another consumer belongs to a dead connection of this shovel, or to a broker that has taken the
-/// queue. The shovel waits until the source would have ended the former, and leaves no backlog
-/// behind. Without heartbeats it cannot tell them apart, and consumes at once.
-void OwnQueues::use_stored(const amqp::QueueDeclareOk& queue) {
-    if (!end_.exchange || !queue.queue.starts_with(kShovelQueuePrefix) || queue.consumer_count == 0)
-        return use(queue);
-    if (claim_ == Claim::doubted) return leave();
-    const Milliseconds patience = kHeartbeatsOfDeadConsumer * source_->heartbeat();
-    if (patience.count() == 0) return use(queue);
-    if (!occupied_since_) occupied_since_ = now();
-    if (now() >= *occupied_since_ + patience && queue.message_count == 0) return leave();
-    find_at_ = now() + kOccupiedPollDelay;
-}
-
-void OwnQueues::leave() {
-    const std::string reason = read_by_another(queues().front().name);
-    queues().erase(queues().begin());
-    use_server_name(reason);
-}
-
 void OwnQueues::use(const amqp::QueueDeclareOk& queue) {
-    occupied_since_.reset();
     queue_ = queue;
+    was_alone_ = queue.consumer_count == 0;
     queues().front().uri = uri_;
     if (!end_.exchange) return unbind_old();
     awaits_storing_ = true;
-    refresh();
+    refresh(false);
 }
 
-void OwnQueues::refresh() {
-    if (find_at_ && now() >= *find_at_) {
-        find_at_.reset();
-        find(0);
-    }
-    if (rebind_at_ && now() >= *rebind_at_) bind_again();
+void OwnQueues::refresh(bool has_consumer) {
+    has_consumer_ = has_consumer;
+    // A refused lock closes the channel, so no other reply may be awaited.
+    if (rebind_at_ && !is_local_ && queue_.queue == name_) set_lock(!has_consumer);
+    if (rebind_at_ && context_.endpoints.clock.now().monotonic >= *rebind_at_) bind_again();
     const std::vector<OwnQueue>& stored = context_.stored_queues;
     if (!awaits_storing_ || std::ranges::count(stored, queue_.queue, &OwnQueue::name) == 0) return;
     awaits_storing_ = false;
@@ -239,15 +231,21 @@ amqp::QueueBind OwnQueues::binding() const {
 
 void OwnQueues::bind() {
     source_->call(kSetupChannel, binding(), [this](const AmqpEndpoint::Reply& reply) {
-        if (reply.has_error()) return failed_(reply.error().text);
+        if (reply.has_error()) return failed_(reply.error().text, false);
         const OwnQueue& own = queues().front();
         const bool is_same = own.exchange == end_.exchange && own.key == binding().routing_key;
         is_same ? on_bound() : unbind_old();
     });
 }
 
+/// The earlier owner of an inherited queue shares it until this shovel notices, so that looks often.
+void OwnQueues::schedule_rebind() {
+    rebind_at_ = context_.endpoints.clock.now().monotonic +
+                 (is_inherited_ ? kInheritedCountDelay : rebind_delay_);
+}
+
 void OwnQueues::on_bound() {
-    rebind_at_ = now() + rebind_delay_;
+    schedule_rebind();
     ready_(queue_);
 }
 
@@ -258,13 +256,26 @@ void OwnQueues::bind_again() {
     source_->call(kSetupChannel, binding(), [this](const AmqpEndpoint::Reply& reply) {
         if (!source_) return;
         rebind_error_ = reply.has_error() ? reply.error().text : "";
-        rebind_at_ = now() + rebind_delay_;
+        schedule_rebind();
         const amqp::QueueDeclare passive{.queue = queue_.queue, .passive = true};
         source_->call(kSetupChannel, passive, [this](const AmqpEndpoint::Reply& counted) {
-            is_shared_ =
-                counted.has_value() && std::get<amqp::QueueDeclareOk>(*counted).consumer_count > 1;
+            if (counted.has_value()) on_counted(std::get<amqp::QueueDeclareOk>(*counted));
         });
     });
+}
+
+/// A consumer that was there first may be a dead connection of this shovel. One that comes later to
+/// an inherited queue is its earlier owner, which was only absent.
+void OwnQueues::on_counted(const amqp::QueueDeclareOk& queue) {
+    is_shared_ = queue.consumer_count > 1;
+    was_alone_ = was_alone_ || (has_consumer_ && !is_shared_);
+    if (!is_shared_ || !was_alone_ || !is_inherited_ || queue.queue != name_) return;
+    // It leaves no backlog behind, in case the consumer is not a broker.
+    if (queue.message_count > 0) return;
+    is_inherited_ = false;
+    queues().erase(queues().begin());
+    context_.store_progress();
+    failed_(used_by_clone(name_), true);
 }
 
 /// An error is ignored, because the user may have lost its access to the old exchange.
@@ -282,11 +293,10 @@ void OwnQueues::unbind_old() {
 
 std::string OwnQueues::warning() const {
     if (!rebind_error_.empty()) return "its queue cannot be bound: " + rebind_error_;
-    if (occupied_since_ && !queues().empty())
-        return fmt::format("it waits until no other consumer reads '{}'", queues().front().name);
-    if (is_shared_)
+    if (is_shared_ && source_)
         return fmt::format(
-            "its queue '{}' has a second consumer, which takes a part of the messages",
+            "its queue '{}' has a second consumer, which takes a part of the messages; each broker "
+            "needs its own node name",
             queue_.queue);
     const std::size_t first_unread = end_.exchange ? 1 : 0;
     if (queues().size() <= first_unread) return {};
@@ -298,9 +308,11 @@ std::string OwnQueues::warning() const {
 }
 
 void OwnQueues::delete_all(const Bytes& connection_name, const std::function<void()>& done) {
-    if (queues().empty()) return done();
     std::vector<amqp::Method> methods;
-    for (const OwnQueue& one : queues()) methods.emplace_back(amqp::QueueDelete{.queue = one.name});
+    for (const OwnQueue& one : queues())
+        if (!is_shared_ || one.name != name_)
+            methods.emplace_back(amqp::QueueDelete{.queue = one.name});
+    if (methods.empty()) return done();
     const auto left = std::make_shared<std::size_t>(end_.uris.size());
     const auto on_end = [left, done](const auto&) {
         if (--*left == 0) done();

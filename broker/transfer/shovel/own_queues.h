@@ -1,9 +1,12 @@
 // OwnQueues manages the queue in which a shovel collects the messages of its src-exchange.
 //
 // The name derives from the broker and the shovel, so a broker that has lost its data finds the queue
-// again. The source chooses a name if its user may not use that one, or if another broker with the
-// same settings reads the queue. A stored name comes first, and each name is stored before its queue
-// is bound, so that no crash strands a message.
+// again. A stored name comes first, and each name is stored before its queue is bound, so that no
+// crash strands a message.
+//
+// Clones of a broker derive the same name. So a connected shovel that has no consumer holds a lock,
+// which is an exclusive queue. A shovel takes the name only if it gets the lock and finds no
+// consumer. Otherwise the source chooses a name, as it does if the user may not use this one.
 #pragma once
 
 #include "broker/transfer/links/link.h"
@@ -20,7 +23,8 @@ class OwnQueues {
 public:
     /// Gets the queue's name and count. The name is empty if the shovel has no queue here.
     using Ready = std::function<void(const amqp::QueueDeclareOk&)>;
-    using Failed = std::function<void(const std::string&)>;
+    /// Ends the connection to the source. With `at_once`, the next one begins without a delay.
+    using Failed = std::function<void(const std::string& reason, bool at_once)>;
 
     /// `end` must outlive it. `name` is own_queue_name().
     OwnQueues(
@@ -36,38 +40,30 @@ public:
     /// no exchange, it only removes the binding of a queue that an earlier parameter has left.
     void prepare(AmqpEndpoint& source, const LinkUri& uri, Ready ready);
     void forget_source();
-    /// Returns whether the consumer must be exclusive, so that only one of two brokers that take the
-    /// same queue at the same moment gets it.
-    bool needs_exclusive_consumer() const;
-    /// Must be called when the source has accepted the consumer.
-    void on_consuming() { claim_ = Claim::settled; }
-    /// Continues prepare() once the name is stored, and repeats the binding.
-    void refresh();
+    /// Continues prepare() once the name is stored, repeats the binding, and updates the lock.
+    void refresh(bool has_consumer);
     /// Describes a failed binding, a second reader, or a queue that is not read, if any.
     std::string warning() const;
-    /// Deletes the queues that are reachable with the present URIs. The others expire.
+    /// Deletes the queues that are reachable with the present URIs, unless a clone reads them. The others expire.
     void delete_all(const Bytes& connection_name, const std::function<void()>& done);
 
 private:
-    /// A queue is `taken` on the connection that has found or declared it by its derived name. It is
-    /// `doubted` if that connection has ended without a consumer.
-    enum class Claim : std::uint8_t { settled, taken, doubted };
-
-    Milliseconds now() const { return context_.endpoints.clock.now().monotonic; }
     std::vector<OwnQueue>& queues() const { return context_.progress.queues; }
     void find(std::size_t index);
+    void claim_name();
     void find_by_name();
+    void set_lock(bool is_held, const AmqpEndpoint::OnReply& on_reply = nullptr);
     void declare(const Bytes& name, bool with_arguments);
     void check_permissions(const amqp::QueueDeclareOk& queue);
     bool is_forbidden(const EndpointError& error) const;
     void use_server_name(const std::string& reason);
     void remember(const amqp::QueueDeclareOk& queue);
-    void use_stored(const amqp::QueueDeclareOk& queue);
-    void leave();
     void use(const amqp::QueueDeclareOk& queue);
     amqp::QueueBind binding() const;
     void bind();
     void bind_again();
+    void on_counted(const amqp::QueueDeclareOk& queue);
+    void schedule_rebind();
     void on_bound();
     void unbind_old();
 
@@ -85,11 +81,15 @@ private:
     /// It is set while the queue is bound and no reply is awaited.
     std::optional<Milliseconds> rebind_at_;
     std::string rebind_error_;
+    bool has_consumer_ = false;
+    /// No clone can reach a local source, so that needs no lock.
+    bool is_local_ = false;
+    bool has_lock_ = false;
+    /// This process has found the queue by its derived name, so another broker may return to it.
+    bool is_inherited_ = false;
+    /// The shovel has been the only consumer on this connection.
+    bool was_alone_ = false;
     bool is_shared_ = false;
-    Claim claim_ = Claim::settled;
-    // These are set while the shovel waits for the end of another consumer of its queue.
-    std::optional<Milliseconds> occupied_since_;
-    std::optional<Milliseconds> find_at_;
     std::vector<std::unique_ptr<AmqpEndpoint>> deleting_;
 };
 

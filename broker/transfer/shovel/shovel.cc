@@ -75,8 +75,7 @@ public:
 
     void refresh() override {
         bridge_->refresh();
-        if (transfer().is_ready()) own_queues_.on_consuming();
-        own_queues_.refresh();
+        own_queues_.refresh(transfer().has_consumer());
         if (is_exclusive_ && remembers_queues_ && exclusive_queue_.hand_over() &&
             transfer().held() == 0)
             bridge_->fail_source("the shovel changes to a durable queue", true);
@@ -90,7 +89,7 @@ public:
 
     void update(const LinkPlan& plan) override {
         remembers_queues_ = std::any_cast<bool>(plan.live);
-        own_queues_.refresh();
+        own_queues_.refresh(transfer().has_consumer());
     }
 
     void retire(const std::function<void()>& done) override {
@@ -107,7 +106,9 @@ private:
     Transfer& transfer() { return bridge_->transfer(); }
     Bytes connection_name() const { return "Shovel " + context_.status.id.name; }
     OwnQueues::Failed source_failure() {
-        return [this](const std::string& error) { bridge_->fail_source(error); };
+        return [this](const std::string& error, bool at_once) {
+            bridge_->fail_source(error, at_once);
+        };
     }
     Milliseconds rebind_delay() const {
         return std::clamp(settings_.reconnect_delay, kRebindDelayMin, kRebindDelayMax);
@@ -188,8 +189,7 @@ private:
                  .consumer_tag = consumer_tag(),
                  .arguments = consumer_arguments_,
                  .is_exclusive = is_exclusive_,
-                 .may_be_auto_delete = end.queue.has_value(),
-                 .excludes_others = own_queues_.needs_exclusive_consumer()});
+                 .may_be_auto_delete = end.queue.has_value()});
         };
         if (is_exclusive_) return exclusive_queue_.prepare(source, uri, consume);
         if (!end.queue) return own_queues_.prepare(source, uri, consume);
