@@ -3,7 +3,8 @@
 //
 // Definitions may take seven eighths of it. Clients and transactions share the rest, and each of
 // the two can always have a sixteenth. So consumers can connect however much is defined.
-// Keys, which are the entries of tables and the IDs of duplicate filters, may take half of it.
+// Keys, which are the entries of tables and the IDs of duplicate filters, may take half of it at
+// their leader. The IDs of replicas use what is free, and the caches shrink when nothing is.
 //
 // Only the node that receives a request checks the budget, before it proposes anything. Recovery
 // and committed changes are charged but never refused, so all replicas apply the same changes.
@@ -54,10 +55,13 @@ public:
     /// Returns precondition_failed if a connection, channel or consumer of `bytes` does not fit.
     amqp::AmqpResult<void> check_client(std::uint64_t bytes) const;
     bool transactions_fit() const { return fits(transactions_, 0); }
-    bool keys_fit(std::uint64_t bytes) const {
-        return bytes == 0 || limit_ == 0 ||
-               (key_bytes() + bytes <= key_bytes_max() && fits(key_bytes(), bytes));
+    /// Checks `bytes` in all for the keys of the queues that this node leads.
+    bool led_keys_fit(std::uint64_t bytes) const {
+        return limit_ == 0 || bytes <= limit_ / 16 ||
+               (bytes <= key_bytes_max() && total() - key_bytes() + bytes <= limit_);
     }
+    /// Returns true if everything, with the IDs of replicas, takes more than the budget.
+    bool is_exceeded() const { return limit_ != 0 && total() > limit_; }
 
     /// Returns a sentence about the budget and its use, for error messages.
     Bytes describe() const;
@@ -68,7 +72,7 @@ private:
     std::uint64_t counted() const {
         return total() - key_bytes() + std::min(key_bytes(), key_bytes_max());
     }
-    /// Checks `bytes` more for clients, transactions or keys, which have `own` bytes already.
+    /// Checks `bytes` more for clients or transactions, which have `own` bytes already.
     bool fits(std::uint64_t own, std::uint64_t bytes) const {
         return limit_ == 0 || own + bytes <= limit_ / 16 || counted() + bytes <= limit_;
     }

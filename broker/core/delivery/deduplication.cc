@@ -56,33 +56,19 @@ void evict_while(CoreContext& core, Queue& queue, std::size_t most, MustGo must_
     if (count >= kEvictedAtOnce) core.commits.request();
 }
 
-void evict_from_largest(CoreContext& core) {
-    if (const auto uid = core.ids.largest_led_cache())
-        evict_while(core, *core.topology.find_queue(*uid), 1, [](const FilterId&) { return true; });
-}
-
-/// Returns true if the caches have more than the eighth of the memory for keys that is theirs.
-bool caches_exceed_share(const CoreContext& core) {
-    return core.ids.cached_bytes() > core.pinned.key_bytes_max() / 8;
-}
-
-/// The queues that this node leads can always have an eighth of the memory for keys, because it
-/// cannot evict the IDs of replicas. So can the caches, because a backlog's IDs cannot be evicted.
-bool id_fits(const CoreContext& core, const Queue& queue) {
-    const std::uint64_t of_led = core.key_bytes - core.ids.replica_bytes();
-    return core.pinned.keys_fit(kIdBytes) || of_led + kIdBytes <= core.pinned.key_bytes_max() / 8 ||
-           (caches_ids(queue.entry.settings) && !caches_exceed_share(core));
-}
-
-/// Caches leave a quarter of the memory for keys free, for tables and for the queues of other
-/// leaders, unless they have less than an eighth themselves.
+/// The caches keep an eighth of the memory for keys, however much the other keys take. If the budget
+/// is exceeded, the leader of the largest cache makes room on all nodes.
 bool must_trim(const CoreContext& core) {
-    return caches_exceed_share(core) && !core.pinned.keys_fit(core.pinned.key_bytes_max() / 4);
+    if (core.ids.led_cache_bytes() <= core.pinned.key_bytes_max() / 8) return false;
+    return !core.pinned.led_keys_fit(core.key_bytes - core.ids.replica_bytes()) ||
+           (core.pinned.is_exceeded() && core.ids.leads_largest_cache());
 }
 
 void trim_caches_by(CoreContext& core, std::size_t most) {
-    for (; most > 0 && core.ids.leads_largest_cache() && must_trim(core); --most)
-        evict_from_largest(core);
+    for (; most > 0 && must_trim(core); --most)
+        if (const auto uid = core.ids.largest_led_cache())
+            evict_while(
+                core, *core.topology.find_queue(*uid), 1, [](const FilterId&) { return true; });
 }
 
 struct IdLookup {
@@ -128,7 +114,12 @@ bool old_leader_may_drop(
         (message.provenance() == Provenance::successor && !caches_ids(queue.settings));
     if (!must_pass || queue.here || topology.feature_level() != FeatureLevel::v0_4) return false;
     MessageIds ids(message);
-    return ids.key_in(queue.settings) && !ids.is_dead_letter();
+    const std::optional<DeduplicationKey> key = ids.key_in(queue.settings);
+    if (!key || ids.is_dead_letter()) return false;
+    const bool has_replica = queue.shard && queue.shard->has(topology.node());
+    // A successor's ID may be too recent for the replica.
+    if (!has_replica || message.provenance() == Provenance::successor) return true;
+    return queue.record() && queue.record()->deduplication().filter_ids().find(*key);
 }
 
 bool old_leader_may_drop(
@@ -137,6 +128,10 @@ bool old_leader_may_drop(
         const QueueEntry* const queue = topology.find_entry(uid);
         return queue && old_leader_may_drop(topology, *queue, message);
     });
+}
+
+std::uint64_t fixed_key_bytes(const CoreContext& core) {
+    return core.key_bytes - core.ids.replica_bytes() - core.ids.led_cache_bytes();
 }
 
 void trim_caches(CoreContext& core) { trim_caches_by(core, kEvictedAtOnce); }
@@ -160,7 +155,8 @@ Screening screen(const CoreContext& core, const Queue& queue, MessageIds& ids) {
         // An ID that ends with its message passes to the new one.
         if (is_cached) return {};
     }
-    if (id_fits(core, queue) || (caches_exceed_share(core) && core.ids.largest_led_cache()))
+    if (caches_ids(queue.entry.settings) ||
+        core.pinned.led_keys_fit(fixed_key_bytes(core) + kIdBytes))
         return {Screening::Verdict::accept, id->key};
     return {can_be_nacked(ids) ? Screening::Verdict::no_memory : Screening::Verdict::accept, {}};
 }
@@ -184,7 +180,6 @@ void remember_id(CoreContext& core, Queue& queue, const DeduplicationKey& key, M
         return oldest.has_expired(core.wall_ms());
     });
     trim_caches_by(core, kEvictedPerId);
-    if (!id_fits(core, queue) && caches_exceed_share(core)) evict_from_largest(core);
     if (!caches_ids(settings))
         return add_filter_id(core, queue, {key, queue.order.next_seq() - 1, 0}, message);
     const FilterId id{key, filter.next_number(), id_end_ms(core, queue, ids)};

@@ -25,13 +25,16 @@ struct Screening {
 bool caches_ids(const QueueSettings& settings);
 
 /// Returns true if the message must pass the filter, but the queue's leader may be a node of
-/// version 0.4.0, which ignores the Provenance. The sender must keep its original then.
+/// version 0.4.0, which ignores the Provenance. The sender must keep its original then. A moved
+/// message whose ID this node's replica lacks is sent, so that a rolling upgrade stops no shovel.
 bool old_leader_may_drop(const Topology& topology, const QueueEntry& queue, const Message& message);
 bool old_leader_may_drop(
     const Topology& topology, std::span<const storage::QueueUid> queues, const Message& message);
 
-/// Evicts some IDs from the largest caches, while the memory for keys is scarce and this node leads
-/// them. The IDs of replicas count too, so the leader of the largest cache makes room on all nodes.
+/// Returns the memory of the tables and IDs that this node leads and cannot evict. Only this memory
+/// causes refusals: caches give way, and the IDs of a replica are limited by its leader.
+std::uint64_t fixed_key_bytes(const CoreContext& core);
+/// Evicts some IDs from the largest caches that this node leads, while the memory for keys is scarce.
 void trim_caches(CoreContext& core);
 
 /// Gives the queue a filter, if it needs one and has none.

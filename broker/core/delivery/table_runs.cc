@@ -2,6 +2,7 @@
 
 #include "broker/core/api/tables.h"
 #include "broker/core/context/session_state.h"
+#include "broker/core/delivery/deduplication.h"
 #include "broker/core/queue/key_table.h"
 #include "protocol/base/parse_number.h"
 
@@ -201,9 +202,9 @@ void serve_reads(CoreContext& core, Queue& queue) {
 /// Retained messages leave an eighth of the keys' budget to sessions, which cannot work without it.
 bool write_fits(const CoreContext& core, const Queue& queue, const Message& message) {
     const std::uint64_t growth = queue.table->growth_by(message);
-    const bool leaves_room = growth > 0 && !is_session_table(queue);
-    const std::uint64_t spare = leaves_room ? (core.pinned.key_bytes() + growth) / 7 : 0;
-    return core.pinned.keys_fit(growth + spare);
+    const std::uint64_t bytes = fixed_key_bytes(core) + growth;
+    return growth == 0 ||
+           core.pinned.led_keys_fit(bytes + (is_session_table(queue) ? 0 : bytes / 7));
 }
 
 }  // namespace

@@ -13,7 +13,8 @@ bool IdAccounts::leads_largest_cache() const {
 
 void IdAccounts::change(storage::QueueUid queue, const IdCounts& before, const IdCounts& after) {
     gauge_ = gauge_ - before.all * kBytesPerId + after.all * kBytesPerId;
-    cached_ = cached_ - before.cached + after.cached;
+    if (before.is_led) cached_ -= before.cached;
+    if (after.is_led) cached_ += after.cached;
     if (!before.is_led) of_replicas_ -= before.all;
     if (!after.is_led) of_replicas_ += after.all;
     if (before.cached > 0) (before.is_led ? led_ : replicated_).erase({before.cached, queue});

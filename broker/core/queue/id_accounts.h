@@ -28,7 +28,8 @@ public:
     /// `gauge` counts the memory of all IDs, and must outlive this object.
     explicit IdAccounts(std::uint64_t& gauge) : gauge_(gauge) {}
 
-    std::uint64_t cached_bytes() const { return cached_ * kBytesPerId; }
+    /// Returns the memory of the IDs that this node can evict.
+    std::uint64_t led_cache_bytes() const { return cached_ * kBytesPerId; }
     /// Returns the memory of the IDs whose queues other nodes lead.
     std::uint64_t replica_bytes() const { return of_replicas_ * kBytesPerId; }
     /// Returns the queue with the largest cache of those that this node leads.

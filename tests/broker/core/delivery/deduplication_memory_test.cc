@@ -34,7 +34,7 @@ TEST(Deduplication, ACacheEvictsEarlyWhenTheBudgetIsFull) {
     declare_q(client, deduplicating().add_int("x-cache-size", 1'000'000));
     publish_ids(client, numbers(0, 600));
     EXPECT_EQ(take_q(client).size(), 600u);
-    publish_ids(client, {"599", "300", "0"});
+    publish_ids(client, {"599", "90", "0"});
     EXPECT_EQ(take_q(client), IdList{"0"});
 }
 
@@ -60,7 +60,7 @@ TEST(Deduplication, ABacklogLeavesTheCachesTheirShare) {
     publish_ids(client, numbers(0, 20));
     for (const Bytes& id : numbers(0, 600)) client.publish_with(1, "", "backlog", with_id(id), id);
     (void)client.take_all();
-    EXPECT_LT(broker.queue("backlog").messages_ready, 512u);
+    EXPECT_EQ(broker.queue("backlog").messages_ready, 512u);
     publish_ids(client, numbers(0, 40));
     EXPECT_EQ(take_q(client), numbers(0, 40));
 }
@@ -71,7 +71,7 @@ TEST(Deduplication, IdsBeyondTheirHalfLeaveRoomForDefinitions) {
     const PinnedMemory pinned(topology, kBudgetForIds, &keys);
     EXPECT_TRUE(pinned.check_definitions(kBudgetForIds / 4).has_value());
     EXPECT_FALSE(pinned.check_definitions(kBudgetForIds * 3 / 4).has_value());
-    EXPECT_FALSE(pinned.keys_fit(1));
+    EXPECT_TRUE(pinned.is_exceeded());
 }
 
 TEST(Deduplication, EachOfManyQueuesReadsItsOwnHeader) {
@@ -149,28 +149,30 @@ protected:
 INSTANTIATE_TEST_SUITE_P(
     Modes, ReplicatedIdMemoryTest, testing::Values(RemoteMode{0, 1}), name_of_mode);
 
-TEST_P(ReplicatedIdMemoryTest, ACacheMakesRoomForTheQueueOfAnotherLeader) {
-    declare(nodes.client(0), "busy", caching());
-    declare(nodes.client(1), "q", caching());
+TEST_P(ReplicatedIdMemoryTest, TheLargestCacheShrinksWhenTheIdsOfAllLeadersExceedTheBudget) {
+    const IdList names{"busy", "q", "other"};
+    for (std::size_t node = 0; node < 3; ++node)
+        declare(nodes.client(node), names[node], caching());
     ASSERT_NE(leader_of("busy", 0), leader_of("q", 0));
-    publish_slowly(0, "busy", 600);
-    EXPECT_GT(recorded_at(2, "busy"), 300u);
-    publish_slowly(1, "q", 150);
+    publish_slowly(0, "busy", 500);
+    publish_slowly(1, "q", 275);
+    EXPECT_EQ(recorded_at(2, "busy"), 500u);
+    publish_slowly(2, "other", 275);
     nodes.advance(Milliseconds{3000});
     for (std::size_t node = 0; node < 3; ++node) {
-        EXPECT_EQ(recorded_at(node, "q"), 150u);
-        EXPECT_LE(recorded_at(node, "busy"), 384u - 150u);
+        EXPECT_EQ(recorded_at(node, "q") + recorded_at(node, "other"), 550u);
+        EXPECT_LE(recorded_at(node, "busy"), 1024u - 550u);
     }
 }
 
-TEST_P(ReplicatedIdMemoryTest, TheIdsOfReplicasCountButLeaveAShareToOwnQueues) {
-    declare(nodes.client(0), "backlog", deduplicating());
-    declare(nodes.client(1), "q", deduplicating());
-    publish_slowly(0, "backlog", 500);
-    SimClient& client = confirming_client(nodes.node(1));
-    for (const Bytes& id : numbers(0, 100)) send_id(client, id);
-    nodes.advance(Milliseconds{100});
-    EXPECT_EQ(nodes.node(1).queue("q").messages_ready, 512u / 8);
+TEST_P(ReplicatedIdMemoryTest, TheIdsOfReplicasCauseNoNack) {
+    const IdList names{"a", "b", "c"};
+    for (std::size_t node = 0; node < 3; ++node) {
+        declare(nodes.client(node), names[node], deduplicating());
+        publish_slowly(node, names[node], 500);
+    }
+    nodes.advance(Milliseconds{3000});
+    for (const Bytes& name : names) EXPECT_EQ(recorded_at(0, name), 500u);
 }
 
 }  // namespace

@@ -89,14 +89,20 @@ TEST_P(DeduplicatedMovesTest, MoversKeepTheirOriginalsWhileTheLeaderMayBeOld) {
     declare_q(nodes.client(0), caching());
     declare(nodes.client(1), "errors", {});
     publish_at(1, {"a"}, "errors");
+    EXPECT_EQ(move_errors(1).count, 1u);
+    publish_at(1, {"new", "a"}, "errors");
+    nodes.advance(Milliseconds{3000});
     const AdminReply reply = move_errors(1);
-    EXPECT_EQ(std::pair(reply.count, reply.left), std::pair(0ul, 1ul));
+    EXPECT_EQ(std::pair(reply.count, reply.left), std::pair(1ul, 1ul));
     SimClient& drain = drain_at(1);
-    send_job(drain, "b", "b");
+    send_job(drain, "a", "known");
     drain.expect<amqp::BasicNack>();
+    send_job(drain, "b", "b");
+    nodes.advance(Milliseconds{100});
+    drain.expect<amqp::BasicAck>();
     upgrade();
     EXPECT_EQ(move_errors(1).count, 1u);
-    EXPECT_EQ(take_q(nodes.client(2)), IdList{"a"});
+    EXPECT_EQ(take_q(nodes.client(2)), (IdList{"a", "new", "b", "a"}));
 }
 
 TEST_P(DeduplicatedMovesTest, ADelayKeepsWhetherAMessageWasPublishedOrMoved) {
