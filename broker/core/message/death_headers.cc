@@ -41,6 +41,12 @@ Table with_count(TableView death, bool counted, std::int64_t count) {
     return out;
 }
 
+/// The limit keeps sums from overflowing.
+std::int64_t count_of(ByteView death) {
+    const auto count = TableView(death).find("count");
+    return std::clamp<std::int64_t>(count ? count->integer().value_or(1) : 1, 1, INT32_MAX);
+}
+
 /// Returns whether the message still has the routing keys, CC included, that it died with.
 bool has_keys_of(TableView death, const Message& message) {
     const auto keys = death.find("routing-keys");
@@ -227,9 +233,15 @@ void DeathHeaders::list_visited() {
         ArrayView(*died_in_).for_each(
             [&](const FieldValue& name) { visited_.push_back(name.raw); });
     } else {
+        // Reversed entries do not show what came after the last rejection. But a queue that has not
+        // been visited more often than the message was rejected may be part of a loop of retries.
+        std::int64_t rejections = 0;
+        for (const Death& death : others_)
+            if (death.reason == kRejected && compatibility_.reorders_deaths)
+                rejections += count_of(death.table);
         for (const Death& death : others_) {
             if (death.reason == kRejected) break;
-            visited_.push_back(death.queue);
+            if (count_of(death.table) > rejections) visited_.push_back(death.queue);
         }
     }
     std::ranges::sort(visited_);

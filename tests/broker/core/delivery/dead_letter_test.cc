@@ -105,6 +105,19 @@ TEST_P(DeadLettersTest, DeathsBeforeTheLastPublishDoNotCount) {
     }
 }
 
+TEST_P(DeadLettersTest, ALoopOfRetriesThroughTwoWaitingQueuesIsNoCycle) {
+    SimClient& c = client();
+    declare(c, "work", dead_letters("", "a"));
+    declare(c, "a", dead_letters("", "b").add_int("x-message-ttl", 100));
+    declare(c, "b", dead_letters("", "work").add_int("x-message-ttl", 100));
+    c.publish(1, "", "work", "job");
+    for (std::uint64_t round = 1; round <= 5; ++round) {
+        ASSERT_TRUE(c.get(1, "work", false)) << round;
+        c.nack(1, round, false, false);
+        for (int step = 0; step < 3; ++step) broker.advance(Milliseconds(150));
+    }
+}
+
 TEST_P(DeadLettersTest, ACycleWithoutARejectEndsEvenWithOldDeaths) {
     SimClient& c = client();
     declare(c, "a", dead_letters("", "b").add_int("x-message-ttl", 100));
