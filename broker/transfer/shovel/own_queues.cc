@@ -212,7 +212,6 @@ void OwnQueues::use(const amqp::QueueDeclareOk& queue) {
 }
 
 void OwnQueues::refresh(bool has_consumer) {
-    has_consumer_ = has_consumer;
     // A refused lock closes the channel, so no other reply may be awaited.
     if (rebind_at_ && !is_local_ && queue_.queue == name_) set_lock(!has_consumer);
     if (rebind_at_ && context_.endpoints.clock.now().monotonic >= *rebind_at_) bind_again();
@@ -268,7 +267,6 @@ void OwnQueues::bind_again() {
 /// an inherited queue is its earlier owner, which was only absent.
 void OwnQueues::on_counted(const amqp::QueueDeclareOk& queue) {
     is_shared_ = queue.consumer_count > 1;
-    was_alone_ = was_alone_ || (has_consumer_ && !is_shared_);
     if (!is_shared_ || !was_alone_ || !is_inherited_ || queue.queue != name_) return;
     // It leaves no backlog behind, in case the consumer is not a broker.
     if (queue.message_count > 0) return;

@@ -81,13 +81,12 @@ private:
     /// It is set while the queue is bound and no reply is awaited.
     std::optional<Milliseconds> rebind_at_;
     std::string rebind_error_;
-    bool has_consumer_ = false;
     /// No clone can reach a local source, so that needs no lock.
     bool is_local_ = false;
     bool has_lock_ = false;
     /// This process has found the queue by its derived name, so another broker may return to it.
     bool is_inherited_ = false;
-    /// The shovel has been the only consumer on this connection.
+    /// The queue had no consumer when this connection found it.
     bool was_alone_ = false;
     bool is_shared_ = false;
     std::vector<std::unique_ptr<AmqpEndpoint>> deleting_;
