@@ -221,8 +221,9 @@ class Upgrade(OperateCase):
             await_true(lambda: holds(read()), lambda: f"{read()}\n{first.log()}", 0.3)
 
         def durable_flags():
-            return sorted(row["durable"] for row in json.loads(self.ctl(
-                SimpleNamespace(data=far.data_dir), "list_queues", "durable", "--formatter=json")))
+            rows = json.loads(self.ctl(SimpleNamespace(data=far.data_dir), "list_queues", "name",
+                                       "durable", "--formatter=json"))
+            return sorted(row["durable"] for row in rows if not row["name"].endswith(".lock"))
 
         self.ctl(first, "set_parameter", "shovel", "s", json.dumps({
             "src-uri": far.url, "src-exchange": "amq.fanout", "src-prefetch-count": 2,
