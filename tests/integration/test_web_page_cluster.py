@@ -67,8 +67,9 @@ class Outage(OperateCase):
         legend("13", "0")
         page.reads("3 of 3")
         # The declaring node leads only if its shard is available and has had no election.
-        page.until(lambda: f'{self.name(self.queue_leader(cluster, "orders"))}\t3 of 3' in page.text,
-                   "no leader")
+        page.until(
+            lambda: f'{self.name(self.queue_leader(cluster, "orders"))}\t3 of 3' in page.text,
+            "no leader")
 
         third.broker.kill()
         page.reads("2 queues have 2 of 3 replicas and are available.")
