@@ -2,7 +2,7 @@
 #pragma once
 
 #include "broker/api/local_session.h"
-#include "broker/net/amqp/lane.h"
+#include "broker/net/lanes/lane.h"
 
 namespace lvt::api {
 

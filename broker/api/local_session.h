@@ -3,7 +3,7 @@
 #pragma once
 
 #include "broker/api/transport.h"
-#include "broker/net/amqp/connection_driver.h"
+#include "broker/net/lanes/connection_driver.h"
 
 #include <map>
 

@@ -9,9 +9,9 @@ leveret_library(leveret_net
         accept/admission_control.cc
         accept/handshake_thread.cc
         accept/listener.cc
-        amqp/connection_driver.cc
-        amqp/core_thread.cc
-        amqp/lane.cc
+        lanes/connection_driver.cc
+        lanes/core_thread.cc
+        lanes/lane.cc
         io/event_loop.cc
         io/log_limit.cc
         io/name_resolver.cc

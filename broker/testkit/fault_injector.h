@@ -5,8 +5,8 @@
 //   fault_injector_triggers.cc  which rule fires, and for whom
 #pragma once
 
-#include "broker/net/amqp/lane.h"
-#include "broker/net/amqp/turn_tap.h"
+#include "broker/net/lanes/lane.h"
+#include "broker/net/lanes/turn_tap.h"
 #include "broker/testkit/fault_rules.h"
 #include "broker/testkit/recorder.h"
 

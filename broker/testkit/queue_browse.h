@@ -5,7 +5,7 @@
 #include "broker/core/core.h"
 #include "broker/core/message/message_preview.h"
 #include "broker/core/queue/queue_entry.h"
-#include "broker/net/amqp/core_thread.h"
+#include "broker/net/lanes/core_thread.h"
 #include "broker/testkit/recorder.h"
 
 #include <memory>

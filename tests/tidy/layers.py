@@ -22,7 +22,7 @@ LAYERS = {
     "broker/app": "node cluster control services . testing library process",
     "broker/config": "host . syntax keys load",
     "broker/management": "json views api controllers",
-    "broker/net": "io tls accept amqp peer",
+    "broker/net": "io tls accept lanes peer",
     "broker/sqs": "wire auth queues .",
     "broker/transfer": "amqp links shovel federation .",
 }

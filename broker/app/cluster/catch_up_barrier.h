@@ -6,7 +6,7 @@
 #include "broker/core/core.h"
 #include "broker/core/replication/log_salvage.h"
 #include "broker/management/views/members.h"
-#include "broker/net/amqp/core_thread.h"
+#include "broker/net/lanes/core_thread.h"
 
 #include <functional>
 #include <memory>

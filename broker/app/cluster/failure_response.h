@@ -4,7 +4,7 @@
 
 #include "broker/app/cluster/cluster_server.h"
 #include "broker/core/core.h"
-#include "broker/net/amqp/core_thread.h"
+#include "broker/net/lanes/core_thread.h"
 #include "cluster/node/link_comparison.h"
 #include "protocol/base/log_sink.h"
 

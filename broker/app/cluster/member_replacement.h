@@ -6,7 +6,7 @@
 #include "broker/app/cluster/repair_process.h"
 #include "broker/app/node/set_aside.h"
 #include "broker/core/core.h"
-#include "broker/net/amqp/core_thread.h"
+#include "broker/net/lanes/core_thread.h"
 
 #include <atomic>
 #include <functional>

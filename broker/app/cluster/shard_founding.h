@@ -6,7 +6,7 @@
 #include "broker/core/replication/queue_migration.h"
 #include "broker/core/replication/shard_sharing.h"
 #include "broker/core/replication/unused_shards.h"
-#include "broker/net/amqp/core_thread.h"
+#include "broker/net/lanes/core_thread.h"
 #include "protocol/base/log_sink.h"
 
 #include <optional>

@@ -4,7 +4,7 @@
 
 #include "broker/app/node/condition_timer.h"
 #include "broker/core/core.h"
-#include "broker/net/amqp/core_thread.h"
+#include "broker/net/lanes/core_thread.h"
 
 #include <functional>
 #include <vector>

@@ -12,7 +12,7 @@
 #include "broker/management/views/pid_names.h"
 #include "broker/management/views/recent_log.h"
 #include "broker/net/accept/listener.h"
-#include "broker/net/amqp/core_thread.h"
+#include "broker/net/lanes/core_thread.h"
 #include "broker/net/tls/tls_context.h"
 #include "protocol/base/owned_fd.h"
 #include "protocol/base/result.h"

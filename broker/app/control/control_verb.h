@@ -7,7 +7,7 @@
 #include "broker/ctl/control_server.h"
 #include "broker/ctl/exit_codes.h"
 #include "broker/management/views/members.h"
-#include "broker/net/amqp/core_thread.h"
+#include "broker/net/lanes/core_thread.h"
 #include "protocol/base/json_fields.h"
 
 #include <boost/json/array.hpp>

@@ -6,7 +6,7 @@
 #include "broker/app/node/node_parts.h"
 #include "broker/net/accept/handshake_thread.h"
 #include "broker/net/accept/listener.h"
-#include "broker/net/amqp/lane.h"
+#include "broker/net/lanes/lane.h"
 #include "broker/session/body_budget.h"
 
 #include <functional>

@@ -6,7 +6,7 @@
 #include "broker/app/node/storage_watch.h"
 #include "broker/auth/password_rule.h"
 #include "broker/config/budgets.h"
-#include "broker/net/amqp/core_thread.h"
+#include "broker/net/lanes/core_thread.h"
 #include "protocol/base/random.h"
 
 #include <forward_list>

@@ -2,7 +2,7 @@
 
 #include "broker/core/definitions/link_records.h"
 #include "broker/core/topology/topology.h"
-#include "broker/net/amqp/core_thread.h"
+#include "broker/net/lanes/core_thread.h"
 #include "broker/transfer/links/link_budget.h"
 #include "broker/transfer/links/link_runner.h"
 

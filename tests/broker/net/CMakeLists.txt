@@ -3,7 +3,7 @@ leveret_test(leveret_net_test
         accept/admission_control_test.cc
         accept/handshake_thread_test.cc
         accept/listener_test.cc
-        amqp/lane_test.cc
+        lanes/lane_test.cc
         io/event_loop_test.cc
         io/name_resolver_test.cc
         io/socket_options_test.cc

@@ -3,10 +3,10 @@
 #pragma once
 
 #include "broker/net/accept/arrival.h"
-#include "broker/net/amqp/connection_driver.h"
-#include "broker/net/amqp/core_thread.h"
 #include "broker/net/io/event_loop.h"
 #include "broker/net/io/socket_options.h"
+#include "broker/net/lanes/connection_driver.h"
+#include "broker/net/lanes/core_thread.h"
 #include "broker/session/session_options.h"
 #include "protocol/base/random.h"
 #include "protocol/base/ring.h"

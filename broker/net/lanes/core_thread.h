@@ -5,8 +5,8 @@
 #include "broker/auth/authenticator.h"
 #include "broker/core/core.h"
 #include "broker/core/queue/page_codec.h"
-#include "broker/net/amqp/turn_tap.h"
 #include "broker/net/io/event_loop.h"
+#include "broker/net/lanes/turn_tap.h"
 #include "storage/durable_store.h"
 
 #include <atomic>

@@ -1,4 +1,4 @@
-#include "broker/net/amqp/lane.h"
+#include "broker/net/lanes/lane.h"
 
 #include "protocol/base/assert.h"
 #include "storage/named_thread.h"

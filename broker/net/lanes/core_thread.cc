@@ -1,4 +1,4 @@
-#include "broker/net/amqp/core_thread.h"
+#include "broker/net/lanes/core_thread.h"
 
 #include "broker/auth/access.h"
 #include "broker/core/topology/topology.h"

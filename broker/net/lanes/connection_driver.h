@@ -1,9 +1,9 @@
 // ConnectionDriver: owns one socket and its session, and moves bytes between them.
 #pragma once
 
-#include "broker/net/amqp/core_thread.h"
 #include "broker/net/io/event_loop.h"
 #include "broker/net/io/socket_options.h"
+#include "broker/net/lanes/core_thread.h"
 #include "broker/net/tls/tls_stream.h"
 #include "broker/session/protocol_session.h"
 

@@ -1,4 +1,4 @@
-#include "broker/net/amqp/connection_driver.h"
+#include "broker/net/lanes/connection_driver.h"
 
 #include "broker/net/io/gathered_send.h"
 
