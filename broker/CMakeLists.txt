@@ -1,7 +1,7 @@
 # Left to right: each folder includes itself and what stands before it.
 set(folders core local session metrics net auth config http client transfer api management sqs testkit drain ctl)
 if(LEVERET_PROGRAM)
-    list(APPEND folders load)
+    list(APPEND folders bench)
 endif()
 if(NOT LEVERET_SQS)
     list(REMOVE_ITEM folders sqs)
@@ -26,7 +26,7 @@ endif()
 find_package(CLI11 REQUIRED)
 set(command_lines ctl/ctl_options.cc)
 if(LEVERET_PROGRAM)
-    list(APPEND command_lines app/process/command_line.cc load/load_options.cc)
+    list(APPEND command_lines app/process/command_line.cc bench/load_options.cc)
 endif()
 leveret_library(leveret_command_lines COLD
     SOURCES ${command_lines}

@@ -102,7 +102,7 @@ if(TARGET leveret_http_server)
 endif()
 # It links the library of each folder in ../CMakeLists.txt, so a new part needs no entry here.
 foreach(part IN LISTS folders ITEMS http_server)
-    if(TARGET leveret_${part} AND NOT part STREQUAL "load")
+    if(TARGET leveret_${part} AND NOT part STREQUAL "bench")
         list(APPEND part_libraries leveret_${part})
     endif()
 endforeach()
@@ -188,7 +188,7 @@ target_compile_definitions(leveret PRIVATE LEVERET_VERSION="${PROJECT_VERSION}")
 target_precompile_headers(leveret REUSE_FROM leveret_common_headers)
 leveret_cold(leveret)
 target_link_libraries(leveret PRIVATE
-    leveret_app leveret_net leveret_ctl leveret_config leveret_spdlog leveret_load leveret_command_lines
+    leveret_app leveret_net leveret_ctl leveret_config leveret_spdlog leveret_bench leveret_command_lines
     leveret_warnings)
 
 # find_package(leveret CONFIG), from an install prefix and from this build tree.

@@ -43,7 +43,7 @@ BROKER_SEES = {
     "client": set(),
     "drain": {"transfer", "client", "net"},
     "ctl": {"net", "core", "auth", "config", "client", "transfer", "drain"},
-    "load": {"client", "config"},
+    "bench": {"client", "config"},
     "include": set(),
 }
 SEES_ALL = {"broker/app", "bench", "tests"}
@@ -63,12 +63,12 @@ BANNED = [
     ("the steady clock", re.compile(r"\bsteady_clock::now\b"),
      # The reclaimer paces itself by how long its own work took; nothing that it decides depends on it.
      ("protocol/base/system_clock.cc", "storage/rocks_store_background.cc", "broker/client/",
-      "broker/load/", "bench/", "tests/")),
+      "broker/bench/", "bench/", "tests/")),
     ("C's randomness", re.compile(r"(?<![\w.>])s?rand\s*\("), ()),
     ("the system's randomness", re.compile(r"\brandom_device\b"),
      ("protocol/base/random.cc", "tests/", "bench/")),
     ("a thread", re.compile(r"\bstd::j?thread\b(?!::id)"),
-     ("broker/net/", "storage/", "broker/app/", "broker/load/", "broker/ctl/", "tests/", "bench/",
+     ("broker/net/", "storage/", "broker/app/", "broker/bench/", "broker/ctl/", "tests/", "bench/",
       "broker/api/worker", "broker/api/network_host", "broker/transfer/links/link_runner", "broker/logins/worker_pool")),
     ("a sleep", re.compile(r"\b(sleep_for|sleep_until|usleep|nanosleep)\b|(?<![\w.>:])sleep\s*\("),
      ()),

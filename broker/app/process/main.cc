@@ -5,11 +5,11 @@
 #include "broker/app/process/rabbitmq_server.h"
 #include "broker/app/process/serve.h"
 #include "broker/app/process/test_command.h"
+#include "broker/bench/bench.h"
 #include "broker/config/host/machine.h"
 #include "broker/config/keys/optional_parts.h"
 #include "broker/config/load/load_config.h"
 #include "broker/ctl/run_ctl.h"
-#include "broker/load/bench.h"
 #include "storage/owned_entries.h"
 
 #include <fmt/format.h>

@@ -10,7 +10,7 @@ leveret_test(leveret_app_test
         node/resource_watch_test.cc
         services/service_test.cc
         test_broker_test.cc
-    LIBRARIES leveret_app leveret_net leveret_load leveret_config leveret_discovery
+    LIBRARIES leveret_app leveret_net leveret_bench leveret_config leveret_discovery
     LABELS concurrent)
 target_compile_definitions(leveret_app_test PRIVATE
     KIT_SCENARIOS="${PROJECT_SOURCE_DIR}/tests/kit/scenarios.json")
@@ -38,7 +38,7 @@ add_subdirectory(library)
 # A program of its own: it replaces operator new.
 leveret_test(leveret_allocation_test
     SOURCES allocation_test.cc
-    LIBRARIES leveret_app leveret_load
+    LIBRARIES leveret_app leveret_bench
     LABELS unsanitized)
 
 leveret_test(process_test
@@ -53,7 +53,7 @@ leveret_test(process_test
 
 leveret_test(leveret_serve_test
     SOURCES process/serve_test.cc
-    LIBRARIES leveret_app leveret_load)
+    LIBRARIES leveret_app leveret_bench)
 target_compile_definitions(leveret_serve_test PRIVATE LEVERET_BINARY="$<TARGET_FILE:leveret>")
 add_dependencies(leveret_serve_test leveret)
 

@@ -9,7 +9,7 @@ FetchContent_MakeAvailable(leveret)
 add_executable(fetch_content fetch_content.cc)
 target_link_libraries(fetch_content PRIVATE leveret::leveret)
 
-foreach(target leveret leveret_load protocol_test core_bench)
+foreach(target leveret leveret_bench protocol_test core_bench)
     if(TARGET ${target})
         message(FATAL_ERROR "${target} is built for a project that wants the library alone")
     endif()
