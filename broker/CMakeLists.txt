@@ -1,5 +1,5 @@
 # Left to right: each folder includes itself and what stands before it.
-set(folders core local session metrics net auth config http client transfer api management sqs testkit drain ctl)
+set(folders core local session metrics net auth config http amqp_client transfer api management sqs testkit drain ctl)
 if(LEVERET_PROGRAM)
     list(APPEND folders bench)
 endif()
@@ -30,7 +30,7 @@ if(LEVERET_PROGRAM)
 endif()
 leveret_library(leveret_command_lines COLD
     SOURCES ${command_lines}
-    LIBRARIES leveret_config leveret_client)
+    LIBRARIES leveret_config leveret_amqp_client)
 target_compile_definitions(leveret_command_lines PRIVATE LEVERET_VERSION="${PROJECT_VERSION}")
 
 foreach(folder IN LISTS folders ITEMS app)

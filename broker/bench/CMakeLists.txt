@@ -12,4 +12,4 @@ leveret_library(leveret_bench
         run_report.cc
         sequence_check.cc
         server_probe.cc
-    LIBRARIES leveret_command_lines leveret_client leveret_protocol Threads::Threads)
+    LIBRARIES leveret_command_lines leveret_amqp_client leveret_protocol Threads::Threads)

@@ -1,11 +1,11 @@
 // Consumer: one connection that consumes from one queue or several, and the thread function that does it.
 #pragma once
 
+#include "broker/amqp_client/client_connection.h"
 #include "broker/bench/histogram.h"
 #include "broker/bench/load_options.h"
 #include "broker/bench/run_control.h"
 #include "broker/bench/sequence_check.h"
-#include "broker/client/client_connection.h"
 
 #include <vector>
 

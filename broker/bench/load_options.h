@@ -1,7 +1,7 @@
 // LoadOptions: what `leveret bench` was asked to do.
 #pragma once
 
-#include "broker/client/amqp_url.h"
+#include "broker/amqp_client/amqp_url.h"
 
 #include <sys/types.h>
 

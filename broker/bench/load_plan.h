@@ -1,8 +1,8 @@
 // LoadPlan: who publishes where and who consumes what.
 #pragma once
 
+#include "broker/amqp_client/client_connection.h"
 #include "broker/bench/load_options.h"
-#include "broker/client/client_connection.h"
 
 #include <cstdint>
 #include <vector>

@@ -1,11 +1,11 @@
 // Producer: one connection that publishes, and the thread function that does it.
 #pragma once
 
+#include "broker/amqp_client/client_connection.h"
 #include "broker/bench/confirm_window.h"
 #include "broker/bench/pacer.h"
 #include "broker/bench/publish_frames.h"
 #include "broker/bench/run_control.h"
-#include "broker/client/client_connection.h"
 
 namespace lvt::broker::load {
 

@@ -32,6 +32,6 @@ leveret_library(leveret_ctl COLD
         target_node.cc
         verb.cc
         wait_verbs.cc
-    LIBRARIES leveret_protocol leveret_config leveret_auth leveret_client leveret_drain leveret_net
+    LIBRARIES leveret_protocol leveret_config leveret_auth leveret_amqp_client leveret_drain leveret_net
         leveret_command_lines Boost::json)
 target_compile_definitions(leveret_ctl PRIVATE LEVERET_VERSION="${PROJECT_VERSION}")

@@ -1,6 +1,6 @@
 #include "broker/ctl/run_ctl.h"
 
-#include "broker/client/uri_secrets.h"
+#include "broker/amqp_client/uri_secrets.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/plugin_verbs.h"
 #include "broker/ctl/target_node.h"

@@ -37,7 +37,7 @@ leveret_library(leveret_transfer
         shovel/shovel_settings.cc
         shovel/stream_filter.cc
         shovel/stream_source.cc
-    LIBRARIES leveret_client leveret_net Boost::json)
+    LIBRARIES leveret_amqp_client leveret_net Boost::json)
 if(NOT LEVERET_LINKS)
     set_target_properties(leveret_transfer_cold PROPERTIES
         SOURCES "absent_links.cc;links/link_access.cc")

@@ -1,8 +1,8 @@
 #include "broker/app/process/doctor.h"
 
+#include "broker/amqp_client/server_greeting.h"
 #include "broker/app/cluster/cluster_server.h"
 #include "broker/app/node/data_directory.h"
-#include "broker/client/server_greeting.h"
 #include "broker/config/host/data_dir.h"
 #include "broker/config/host/machine.h"
 #include "broker/config/keys/optional_parts.h"

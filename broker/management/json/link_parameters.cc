@@ -1,6 +1,6 @@
 #include "broker/management/json/link_parameters.h"
 
-#include "broker/client/uri_secrets.h"
+#include "broker/amqp_client/uri_secrets.h"
 #include "broker/core/api/direct_login.h"
 #include "broker/core/api/nested_json.h"
 #include "broker/core/core.h"

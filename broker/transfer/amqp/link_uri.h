@@ -1,7 +1,7 @@
 // LinkUri: one end of a shovel or federation link.
 #pragma once
 
-#include "broker/client/amqp_url.h"
+#include "broker/amqp_client/amqp_url.h"
 
 #include <set>
 #include <vector>

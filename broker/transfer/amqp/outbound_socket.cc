@@ -1,6 +1,6 @@
 #include "broker/transfer/amqp/outbound_socket.h"
 
-#include "broker/client/client_tls.h"
+#include "broker/amqp_client/client_tls.h"
 #include "broker/net/io/name_resolver.h"
 #include "broker/net/io/socket_address.h"
 #include "broker/net/peer/peer_socket.h"

@@ -1,7 +1,7 @@
 // OutboundSocket: an outgoing byte stream on an event loop, with name lookup, TLS and a write buffer.
 #pragma once
 
-#include "broker/client/amqp_url.h"
+#include "broker/amqp_client/amqp_url.h"
 #include "broker/net/io/event_loop.h"
 #include "broker/transfer/amqp/endpoint_context.h"
 

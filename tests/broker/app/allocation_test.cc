@@ -1,5 +1,5 @@
 // Once a broker is warm, a message costs it no allocation: this program counts what the broker's threads ask operator new for.
-#include "broker/client/client_connection.h"
+#include "broker/amqp_client/client_connection.h"
 #include "leveret/broker.h"
 #include "protocol/amqp/frame.h"
 #include "protocol/amqp/method_frame.h"

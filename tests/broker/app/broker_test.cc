@@ -1,6 +1,11 @@
 // Whole brokers in this process, over real sockets; each case with the lane inline and with three lanes.
 #include "leveret/broker.h"
 
+#include "broker/amqp_client/client_connection.h"
+#include "protocol/amqp/frame.h"
+#include "protocol/amqp/method_frame.h"
+#include "tests/broker/net/client_socket.h"
+
 #include <gtest/gtest.h>
 
 #include <atomic>
@@ -9,11 +14,6 @@
 #include <mutex>
 #include <thread>
 #include <vector>
-
-#include "broker/client/client_connection.h"
-#include "protocol/amqp/frame.h"
-#include "protocol/amqp/method_frame.h"
-#include "tests/broker/net/client_socket.h"
 
 namespace lvt::broker {
 namespace {

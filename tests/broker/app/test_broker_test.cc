@@ -1,5 +1,5 @@
 // leveret::TestBroker plays the scenarios that all bindings share, and its typed calls work.
-#include "broker/client/client_connection.h"
+#include "broker/amqp_client/client_connection.h"
 #include "leveret/testing.h"
 
 #include <boost/json/parse.hpp>

@@ -1,7 +1,7 @@
 // ClientTls: the client's side of TLS on a connected, blocking socket.
 #pragma once
 
-#include "broker/client/amqp_url.h"
+#include "broker/amqp_client/amqp_url.h"
 
 #include <memory>
 #include <optional>

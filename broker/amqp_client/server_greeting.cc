@@ -1,6 +1,6 @@
-#include "broker/client/server_greeting.h"
+#include "broker/amqp_client/server_greeting.h"
 
-#include "broker/client/frame_input.h"
+#include "broker/amqp_client/frame_input.h"
 #include "protocol/amqp/frame_decoder.h"
 #include "protocol/amqp/method.h"
 #include "protocol/base/owned_fd.h"

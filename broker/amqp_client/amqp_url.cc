@@ -1,4 +1,4 @@
-#include "broker/client/amqp_url.h"
+#include "broker/amqp_client/amqp_url.h"
 
 #include "protocol/base/text.h"
 

@@ -1,9 +1,9 @@
 // ClientConnection: the client's side of one AMQP connection on a blocking socket.
 #pragma once
 
-#include "broker/client/amqp_url.h"
-#include "broker/client/client_tls.h"
-#include "broker/client/frame_input.h"
+#include "broker/amqp_client/amqp_url.h"
+#include "broker/amqp_client/client_tls.h"
+#include "broker/amqp_client/frame_input.h"
 #include "protocol/amqp/method.h"
 #include "protocol/base/result.h"
 

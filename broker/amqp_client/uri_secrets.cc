@@ -1,4 +1,4 @@
-#include "broker/client/uri_secrets.h"
+#include "broker/amqp_client/uri_secrets.h"
 
 #include <algorithm>
 

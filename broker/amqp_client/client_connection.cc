@@ -1,4 +1,4 @@
-#include "broker/client/client_connection.h"
+#include "broker/amqp_client/client_connection.h"
 
 #include "protocol/amqp/frame_decoder.h"
 #include "protocol/amqp/method_frame.h"

@@ -1,4 +1,4 @@
-#include "broker/client/frame_input.h"
+#include "broker/amqp_client/frame_input.h"
 
 #include "protocol/amqp/method_frame.h"
 

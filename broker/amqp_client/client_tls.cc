@@ -1,4 +1,4 @@
-#include "broker/client/client_tls.h"
+#include "broker/amqp_client/client_tls.h"
 
 #include <arpa/inet.h>
 #include <fmt/format.h>
