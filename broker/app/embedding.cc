@@ -1,7 +1,7 @@
 #include "broker/app/embedding.h"
 
-#include "broker/api/client_state.h"
-#include "broker/api/local_host.h"
+#include "broker/client/client_state.h"
+#include "broker/client/local_host.h"
 #include "broker/net/io/socket_address.h"
 #include "protocol/base/log_text.h"
 #include "protocol/base/text.h"

@@ -32,7 +32,7 @@ BROKER_SEES = {
     "net": {"session", "core", "auth", "config", "metrics"},
     "http": {"net", "core", "auth", "config", "metrics"},
     "transfer": {"amqp_client", "net", "core", "auth", "config"},
-    "api": {"transfer", "net", "core"},
+    "client": {"transfer", "net", "core"},
     "management": {"transfer", "amqp_client", "local", "http", "core", "auth", "config", "metrics"},
     "sqs": {"local", "http", "core", "auth", "config", "metrics"},
     "logins": {"net", "core", "auth", "config"},
@@ -69,7 +69,7 @@ BANNED = [
      ("protocol/base/random.cc", "tests/", "bench/")),
     ("a thread", re.compile(r"\bstd::j?thread\b(?!::id)"),
      ("broker/net/", "storage/", "broker/app/", "broker/bench/", "broker/ctl/", "tests/", "bench/",
-      "broker/api/worker", "broker/api/network_host", "broker/transfer/links/link_runner", "broker/logins/worker_pool")),
+      "broker/client/worker", "broker/client/network_host", "broker/transfer/links/link_runner", "broker/logins/worker_pool")),
     ("a sleep", re.compile(r"\b(sleep_for|sleep_until|usleep|nanosleep)\b|(?<![\w.>:])sleep\s*\("),
      ()),
     # Boost.Asio runs every event loop.
@@ -111,7 +111,7 @@ def may_include(folder, included):
     if folder in SEES_ALL:
         return True
     if included.startswith("leveret/"):
-        return folder in ("broker/include", "broker/api")
+        return folder in ("broker/include", "broker/client")
     if not folder.startswith("broker"):
         return target in SEES.get(folder, set())
     name = folder.split("/")[1] if "/" in folder else ""

@@ -1,0 +1,23 @@
+# leveret::Client, inside the broker's process and over the network.
+leveret_library(leveret_client
+    SOURCES
+        channel.cc
+        client.cc
+        client_state.cc
+        consumer_state.cc
+        delivery.cc
+        engine.cc
+        local_host.cc
+        local_session.cc
+        network_host.cc
+        publisher.cc
+        requests.cc
+        source.cc
+        stream_cursor.cc
+        subscription.cc
+        topology.cc
+        values.cc
+        worker.cc
+    LIBRARIES leveret_transfer leveret_net)
+target_include_directories(leveret_client PUBLIC
+    $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/broker/include>)

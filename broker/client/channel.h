@@ -1,0 +1,55 @@
+// Channel: one channel from its opening to its end. A channel that replaces it is another object,
+// so nothing that was meant for this one can reach its successor.
+#pragma once
+
+#include "broker/client/transport.h"
+
+#include <atomic>
+#include <deque>
+
+namespace lvt::api {
+
+/// Only the loop's thread may use it, except for is_open(). Once it has ended, it sends nothing.
+class Channel {
+public:
+    using OnReply = std::function<void(const Result<amqp::Method>&)>;
+
+    /// Each member may be empty.
+    struct Events {
+        std::function<void(Incoming)> on_delivery = {};
+        std::function<void(const broker::CarriedMessage&)> on_return = {};
+        std::function<void(std::uint64_t first, std::uint64_t last, bool accepted)> on_confirm = {};
+        std::function<void()> on_cancel = {};
+        /// The broker has closed the channel, or the connection has ended.
+        std::function<void(const Error&, bool of_connection)> on_lost = {};
+    };
+
+    Channel(Transport& transport, std::uint16_t number) : transport_(&transport), number_(number) {}
+
+    bool is_open() const { return is_open_; }
+
+    /// `on_reply` may be empty. It gets the error if the channel is lost first, and is not called
+    /// after close().
+    void call(amqp::Method method, OnReply on_reply = {});
+    void publish(const Outgoing& message);
+    void settle(std::uint64_t tag, Verdict verdict);
+    void close();
+
+    // The engine calls these two.
+    void on_reply(const amqp::Method& reply);
+    /// Drops the events and pending calls, after they have been told of `error`, if there is one.
+    void end(const std::optional<Error>& error, bool of_connection);
+
+    /// The events may own what they refer to, since they are dropped when the channel ends.
+    Events events;
+
+private:
+    Transport* const transport_;
+    const std::uint16_t number_;
+    std::atomic<bool> is_open_ = true;
+    std::deque<OnReply> calls_;
+};
+
+using ChannelPtr = std::shared_ptr<Channel>;
+
+}  // namespace lvt::api

@@ -1,0 +1,346 @@
+#include "broker/client/client_state.h"
+
+#include <fmt/format.h>
+#include <pthread.h>
+
+#include <algorithm>
+
+namespace lvt::api {
+
+namespace {
+
+/// Names a client whose handler or callback this thread is running.
+struct GuardedCall {
+    const ClientState* client;
+    const GuardedCall* outer;
+};
+thread_local const GuardedCall* innermost_call = nullptr;
+
+/// Returns how many forks lie between the first call and this process. Unlike getpid(), it costs
+/// no system call.
+unsigned count_forks() {
+    static std::atomic<unsigned> forks = 0;
+    [[maybe_unused]] static const int registered =
+        ::pthread_atfork(nullptr, nullptr, [] { ++forks; });
+    return forks.load(std::memory_order_relaxed);
+}
+
+Error forked_error() { return {"the client belongs to the parent process", ErrorCode::closed}; }
+
+/// A task for the host's executor. Whoever claims it first may run it.
+struct Offer {
+    std::function<void()> task;
+    std::atomic<bool> is_claimed = false;
+    /// The executor has called it within offer(). Only that thread uses the flag.
+    bool was_inlined = false;
+};
+thread_local const Offer* current_offer = nullptr;
+
+/// Returns false and keeps the task if the executor throws, or runs the task at once. This thread
+/// holds locks and may be the core's, so that would stop or deadlock the broker.
+bool offer(const leveret::Executor& executor, std::function<void()>& task) {
+    const auto offered = std::make_shared<Offer>();
+    offered->task = std::exchange(task, nullptr);
+    const Offer* const outer = std::exchange(current_offer, offered.get());
+    bool is_taken = false;
+    try {
+        executor([offered] {
+            if (current_offer == offered.get())
+                offered->was_inlined = true;
+            else if (!offered->is_claimed.exchange(true))
+                std::exchange(offered->task, nullptr)();
+        });
+        is_taken = !offered->was_inlined;
+    } catch (...) {
+        is_taken = false;
+    }
+    current_offer = outer;
+    if (is_taken || offered->is_claimed.exchange(true)) return true;
+    task = std::exchange(offered->task, nullptr);
+    return false;
+}
+
+}  // namespace
+
+Result<leveret::Client> start_client(std::unique_ptr<Host> host, leveret::ClientOptions options) {
+    if (options.timeout <= Milliseconds(0)) return invalid("the timeout must be positive");
+    if (options.max_unconfirmed == 0 || options.max_unconfirmed_bytes == 0)
+        return invalid("the limits of unconfirmed messages must not be 0");
+    options.timeout = std::min(options.timeout, kWaitMax);
+    const auto state = std::make_shared<ClientState>(std::move(host), std::move(options));
+    leveret::Client client = Access::client(state);
+    if (const Result<void> connected = state->connect(); !connected) return connected.error();
+    return client;
+}
+
+ClientState::ClientState(std::unique_ptr<Host> host, leveret::ClientOptions options)
+    : executor_(std::exchange(options.executor, nullptr)),
+      on_error_(
+          std::make_shared<decltype(options.on_error)>(std::exchange(options.on_error, nullptr))),
+      options_(std::move(options)),
+      fork_count_(count_forks()),
+      host_(std::move(host)),
+      engine_(
+          *host_, options_,
+          {.on_error = [this](const Error& error) { report(error); },
+           .on_end = [this](const Error& error) { on_end(error); }}) {}
+
+void ClientState::on_end(const Error& error) {
+    // The engine is still at work, so the client must outlive the loop's current handler.
+    host_->loop().post([self = shared_from_this()] {});
+    const std::lock_guard lock(mutex_);
+    ending_ = Error{error.message, ErrorCode::closed};
+    loop_thread_ = std::thread::id();
+    changed_.notify_all();
+}
+
+bool ClientState::is_forked() const { return count_forks() != fork_count_; }
+
+Result<void> ClientState::check_may_wait() const {
+    if (loop_thread_.load() != std::this_thread::get_id() || is_forked()) return {};
+    return invalid("a call that waits is not allowed on the broker's own thread");
+}
+
+Result<void> ClientState::connect() {
+    self_ = shared_from_this();
+    const auto on_gone = [weak = weak_from_this()] {
+        if (const auto self = weak.lock()) self->on_host_gone();
+    };
+    if (!host_->start(on_gone)) on_gone();
+    return await<void>([this](Engine& engine, Done done) {
+        engine.add(publisher_);
+        engine.connect(std::move(done));
+    });
+}
+
+void ClientState::on_host_gone() {
+    engine_.end({"the broker has stopped", ErrorCode::closed});
+    drain();
+}
+
+Result<void> ClientState::post(std::function<void()> task) {
+    if (is_forked()) return forked_error();
+    const std::lock_guard lock(mutex_);
+    if (ending_) return *ending_;
+    enqueue(std::move(task));
+    return {};
+}
+
+void ClientState::enqueue(Work work) {
+    mailbox_.push_back(std::move(work));
+    // The lock keeps the loop from going away.
+    if (mailbox_.size() == 1) {
+        host_->loop().post([weak = weak_from_this()] {
+            const auto self = weak.lock();
+            if (!self) return;
+            self->drain();
+            self->host_->flush();
+        });
+    }
+}
+
+void ClientState::drain() {
+    {
+        const std::lock_guard lock(mutex_);
+        working_.swap(mailbox_);
+        is_draining_ = true;
+        if (!ending_) loop_thread_.store(std::this_thread::get_id(), std::memory_order_relaxed);
+    }
+    for (Work& work : working_) perform(work);
+    working_.clear();
+    const std::lock_guard lock(mutex_);
+    is_draining_ = false;
+    if (ending_) changed_.notify_all();
+}
+
+void ClientState::perform(Work& work) {
+    if (auto* const publication = std::get_if<Publication>(&work)) {
+        publisher_->publish(std::move(*publication));
+    } else if (auto* const settlement = std::get_if<Settlement>(&work)) {
+        Received& delivery = settlement->delivery;
+        const std::shared_ptr<Source> source = delivery.source;
+        if (settlement->verdict)
+            source->settle(delivery, *settlement->verdict);
+        else
+            source->drop(std::make_unique<Received>(std::move(delivery)));
+    } else {
+        std::get<std::function<void()>>(work)();
+    }
+}
+
+void ClientState::publish(leveret::Message message, leveret::WhenFull when_full, Done done) {
+    if (is_forked()) return done(forked_error());
+    Result<Outgoing> encoded = encode(std::move(message));
+    if (!encoded) return done(encoded.error());
+    const std::size_t size = encoded->size();
+    const Milliseconds deadline = clock_.now().monotonic + options_.timeout;
+    const auto has_room = [&] {
+        return ending_ || when_full == leveret::WhenFull::exceed ||
+               (unconfirmed_ < options_.max_unconfirmed &&
+                unconfirmed_bytes_ < options_.max_unconfirmed_bytes);
+    };
+    std::unique_lock lock(mutex_);
+    const auto gets_room = [&] {
+        return check_may_wait() && changed_.wait_for(lock, options_.timeout, has_room);
+    };
+    if ((!has_room() && !gets_room()) || ending_) {
+        const Error error = ending_.value_or(
+            Error{"timeout: earlier messages are still unconfirmed", ErrorCode::timeout});
+        lock.unlock();
+        return done(error);
+    }
+    ++unconfirmed_;
+    unconfirmed_bytes_ += size;
+    auto finished = [this, size, done = std::move(done)](Result<void> result) {
+        {
+            const std::lock_guard releasing(mutex_);
+            --unconfirmed_;
+            unconfirmed_bytes_ -= size;
+        }
+        changed_.notify_all();
+        done(std::move(result));
+    };
+    enqueue(Publication{std::move(*encoded), deadline, std::move(finished)});
+}
+
+Result<void> ClientState::flush() {
+    return await<void>([this](Engine&, Done done) { publisher_->flush(std::move(done)); });
+}
+
+void ClientState::get(
+    std::string_view queue, Milliseconds wait,
+    std::function<void(Result<std::optional<leveret::Delivery>>)> done) {
+    using Got = std::optional<leveret::Delivery>;
+    if (queue.empty()) return done(invalid("the queue's name is empty"));
+    amqp::Method method = amqp::BasicGet{0, Bytes(queue), false};
+    if (const Result<void> valid = check_names(method); !valid) return done(valid.error());
+    const auto shared = std::make_shared<decltype(done)>(std::move(done));
+    const auto convert = [this, shared](Result<std::unique_ptr<Received>> got) {
+        const auto finish = std::exchange(*shared, nullptr);
+        if (!got) return finish(got.error());
+        finish(*got ? Got(Access::delivery(std::move(*got), shared_from_this())) : Got());
+    };
+    wait = std::clamp(wait, Milliseconds(0), kWaitMax);
+    const Result<void> posted = post([this, name = Bytes(queue), wait, convert] {
+        start_get(engine_, get_sources_, name, wait, convert);
+    });
+    if (!posted) convert(posted.error());
+}
+
+bool ClientState::settle(Received delivery, std::optional<Verdict> verdict) {
+    if (is_forked() || !delivery.source->channel->is_open()) return false;
+    const std::lock_guard lock(mutex_);
+    if (ending_) return false;
+    enqueue(Settlement{std::move(delivery), verdict});
+    return true;
+}
+
+Result<void> ClientState::add(const std::shared_ptr<Stoppable>& consumer) {
+    if (is_forked()) return forked_error();
+    const std::lock_guard lock(mutex_);
+    if (is_closing_) return Error{"the client is closed", ErrorCode::closed};
+    consumers_.push_back(consumer);
+    return {};
+}
+
+void ClientState::remove(const Stoppable& consumer) {
+    const std::lock_guard lock(mutex_);
+    std::erase_if(consumers_, [&](const auto& one) { return one.get() == &consumer; });
+}
+
+bool ClientState::execute(Worker& worker, std::function<void()>& task) {
+    if (is_forked()) return false;
+    const std::lock_guard lock(executor_mutex_);
+    if (!has_executor_) return false;
+    if (!executor_ || !offer(executor_, task)) worker.post(std::move(task));
+    return true;
+}
+
+void ClientState::call_back(std::function<void()> callback) {
+    std::function<void()> task = [self = shared_from_this(),
+                                  callback = std::move(callback)]() mutable {
+        // What the callback has captured is destroyed within the guard too.
+        self->run_guarded("a callback", [&] { std::exchange(callback, nullptr)(); });
+    };
+    if (!execute(callbacks_, task)) task();
+}
+
+void ClientState::run_guarded(const char* what, const std::function<void()>& code) {
+    const GuardedCall call{this, innermost_call};
+    innermost_call = &call;
+    try {
+        code();
+    } catch (const std::exception& failure) {
+        report({fmt::format("{} has thrown: {}", what, failure.what())});
+    } catch (...) {
+        report({fmt::format("{} has thrown", what)});
+    }
+    innermost_call = call.outer;
+}
+
+bool ClientState::is_in_handler() const {
+    for (const GuardedCall* call = innermost_call; call; call = call->outer)
+        if (call->client == this) return true;
+    return false;
+}
+
+void ClientState::report(const Error& error) {
+    if (is_forked()) return;
+    std::unique_lock lock(executor_mutex_);
+    auto on_error = on_error_;
+    lock.unlock();
+    if (!on_error || !*on_error) return;
+    call_back([on_error = std::move(on_error), error] {
+        try {
+            (*on_error)(error);
+        } catch (...) {
+            // Reporting this exception would call the same function again.
+            return;
+        }
+    });
+}
+
+void ClientState::end_reports() {
+    if (is_forked()) return;
+    // It is destroyed after the lock has been released.
+    decltype(on_error_) on_error;
+    const std::lock_guard lock(executor_mutex_);
+    on_error.swap(on_error_);
+}
+
+Result<void> ClientState::close() {
+    if (is_forked()) return forked_error();
+    std::vector<std::shared_ptr<Stoppable>> consumers;
+    {
+        const std::lock_guard lock(mutex_);
+        is_closing_ = true;
+        consumers = consumers_;
+    }
+    for (const auto& consumer : consumers) consumer->stop();
+    if (Result<void> allowed = check_may_wait(); !allowed) return allowed;
+    for (const auto& consumer : consumers) consumer->finish();
+    Result<void> result = close_connection();
+    if (!is_in_handler()) callbacks_.join();
+    return result;
+}
+
+Result<void> ClientState::close_connection() {
+    // The host may destroy its event loop next, so the executor goes now, after the locks below.
+    leveret::Executor executor;
+    const std::lock_guard lock(close_mutex_);
+    if (close_result_) return *close_result_;
+    close_result_ = await<void>([](Engine& engine, Done done) { engine.close(std::move(done)); });
+    // Work that was posted before the engine ended must have its result before the executor goes.
+    {
+        std::unique_lock waiting(mutex_);
+        changed_.wait(waiting, [this] { return mailbox_.empty() && !is_draining_; });
+    }
+    host_->stop();
+    self_.reset();
+    const std::lock_guard closing(executor_mutex_);
+    has_executor_ = false;
+    executor.swap(executor_);
+    return *close_result_;
+}
+
+}  // namespace lvt::api

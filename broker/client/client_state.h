@@ -1,0 +1,160 @@
+// ClientState: what the threads of a program share with the engine. It passes their work to the
+// event loop, limits the unconfirmed messages, and runs callbacks.
+#pragma once
+
+#include "broker/client/publisher.h"
+#include "broker/client/requests.h"
+#include "broker/client/worker.h"
+
+#include <atomic>
+#include <future>
+#include <variant>
+
+namespace lvt::api {
+
+/// This is what a client that closes needs of its consumers.
+class Stoppable {
+public:
+    virtual ~Stoppable() = default;
+    /// The handler is not called again.
+    virtual void stop() = 0;
+    /// Requires stop(). Waits for a running handler, unless a handler or callback calls it.
+    virtual void finish() = 0;
+};
+
+/// Any thread may use it.
+class ClientState : public std::enable_shared_from_this<ClientState> {
+public:
+    ClientState(std::unique_ptr<Host> host, leveret::ClientOptions options);
+
+    Result<void> connect();
+    Result<void> close();
+
+    /// Returns true in a forked child, which has none of the client's threads and must leave it alone.
+    bool is_forked() const;
+    /// Fails on the loop's thread, where a wait would never end. The broker's LogSink and on_fatal
+    /// may run there.
+    Result<void> check_may_wait() const;
+
+    /// Runs `start` on the loop's thread, and waits until it has called its argument.
+    template <class T>
+    Result<T> await(std::function<void(Engine&, std::function<void(Result<T>)>)> start) {
+        if (const Result<void> allowed = check_may_wait(); !allowed) return allowed.error();
+        const auto promise = std::make_shared<std::promise<Result<T>>>();
+        std::future<Result<T>> result = promise->get_future();
+        const auto done = [promise](Result<T> value) { promise->set_value(std::move(value)); };
+        const Result<void> posted =
+            post([this, start = std::move(start), done] { start(engine_, done); });
+        if (!posted) return posted.error();
+        return result.get();
+    }
+
+    /// `done` runs on the loop's thread, or within this call.
+    void publish(leveret::Message message, leveret::WhenFull when_full, Done done);
+    Result<void> flush();
+    /// `done` runs on the loop's thread, or within this call.
+    void get(
+        std::string_view queue, Milliseconds wait,
+        std::function<void(Result<std::optional<leveret::Delivery>>)> done);
+    /// Without a verdict, the delivery counts as dropped. Returns false if the engine has ended.
+    bool settle(Received delivery, std::optional<Verdict> verdict);
+
+    /// Fails after close().
+    Result<void> add(const std::shared_ptr<Stoppable>& consumer);
+    void remove(const Stoppable& consumer);
+
+    /// Gives a task to the host's executor, or to `worker` if there is none or it does not take the
+    /// task. After close() it returns false and leaves the task alone.
+    bool execute(Worker& worker, std::function<void()>& task);
+    /// Runs a callback of the program on the executor, or within this call after close().
+    void call_back(std::function<void()> callback);
+    /// Runs code of the program on this thread, and reports what it throws.
+    void run_guarded(const char* what, const std::function<void()>& code);
+    /// Passes the error to ClientOptions::on_error.
+    void report(const Error& error);
+    /// Destroys ClientOptions::on_error, since this object may outlive the client on any thread.
+    void end_reports();
+    /// Returns true within run_guarded().
+    bool is_in_handler() const;
+
+private:
+    struct Settlement {
+        Received delivery;
+        std::optional<Verdict> verdict;
+    };
+    using Work = std::variant<std::function<void()>, Publication, Settlement>;
+
+    /// Fails if the engine has ended. Otherwise the work is done, even if the engine ends first.
+    Result<void> post(std::function<void()> task);
+    /// Requires mutex_, and that the engine has not ended.
+    void enqueue(Work work);
+    void drain();
+    void perform(Work& work);
+    void on_host_gone();
+    void on_end(const Error& error);
+    Result<void> close_connection();
+
+    std::mutex executor_mutex_;
+    bool has_executor_ = true;    // guarded by executor_mutex_
+    leveret::Executor executor_;  // guarded by executor_mutex_
+    /// It is null after end_reports().
+    std::shared_ptr<const std::function<void(const Error&)>>
+        on_error_;  // guarded by executor_mutex_
+
+    /// It lacks the two functions above.
+    const leveret::ClientOptions options_;
+    const unsigned fork_count_;
+    const SystemClock clock_{};
+    const std::unique_ptr<Host> host_;
+
+    // These belong to the loop's thread.
+    Engine engine_;
+    const std::shared_ptr<Publisher> publisher_ = std::make_shared<Publisher>(engine_);
+    GetSources get_sources_;
+    std::vector<Work> working_;
+
+    std::mutex mutex_;
+    std::condition_variable changed_;
+    std::vector<Work> mailbox_;                          // guarded by mutex_
+    std::optional<Error> ending_;                        // guarded by mutex_
+    std::size_t unconfirmed_ = 0;                        // guarded by mutex_
+    std::size_t unconfirmed_bytes_ = 0;                  // guarded by mutex_
+    std::vector<std::shared_ptr<Stoppable>> consumers_;  // guarded by mutex_
+    bool is_draining_ = false;                           // guarded by mutex_
+    bool is_closing_ = false;                            // guarded by mutex_
+
+    std::mutex close_mutex_;
+    /// It lasts until close(), so that a forked child never destroys the parent's connection.
+    std::shared_ptr<ClientState> self_;
+    std::optional<Result<void>> close_result_;  // guarded by close_mutex_
+
+    /// It is set until the engine has ended.
+    std::atomic<std::thread::id> loop_thread_{std::thread::id()};
+    Worker callbacks_{"leveret calls"};
+};
+
+/// Builds the public classes, whose constructors are private.
+struct Access {
+    static leveret::Client client(std::shared_ptr<ClientState> state) {
+        return leveret::Client(std::move(state));
+    }
+    static leveret::Consumer consumer(std::shared_ptr<ConsumerState> state) {
+        return leveret::Consumer(std::move(state));
+    }
+    static leveret::Delivery delivery(
+        std::unique_ptr<Received> received, std::shared_ptr<ClientState> client) {
+        received->client = std::move(client);
+        return leveret::Delivery(std::move(received));
+    }
+    static std::unique_ptr<Received>& received(leveret::Delivery& delivery) {
+        return delivery.received_;
+    }
+};
+
+/// Checks the options, and connects.
+Result<leveret::Client> start_client(std::unique_ptr<Host> host, leveret::ClientOptions options);
+
+/// Longer waits are cut to this, so that no deadline overflows.
+inline constexpr Milliseconds kWaitMax = std::chrono::hours(24 * 365 * 10);
+
+}  // namespace lvt::api

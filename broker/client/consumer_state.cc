@@ -1,0 +1,101 @@
+#include "broker/client/consumer_state.h"
+
+namespace lvt::api {
+
+namespace {
+
+/// After this many deliveries, the executor's other tasks get their turn.
+constexpr int kDeliveriesPerTask = 64;
+
+}  // namespace
+
+Result<void> ConsumerState::start(amqp::BasicConsume method, leveret::ConsumeOptions options) {
+    if (Result<void> added = client_->add(shared_from_this()); !added) return added;
+    return client_->await<void>([&](Engine& engine, Done done) {
+        const auto subscription = std::make_shared<Subscription>(
+            engine, std::move(method), std::move(options), shared_from_this(), std::move(done));
+        subscription_ = subscription;
+        engine.add(subscription);
+    });
+}
+
+void ConsumerState::cancel() {
+    if (client_->is_forked()) return;
+    stop();
+    // If the client has ended, so has the subscription.
+    static_cast<void>(client_->await<void>([this](Engine&, const Done& done) {
+        const auto subscription = subscription_.lock();
+        subscription ? subscription->cancel(done) : done({});
+    }));
+    finish();
+}
+
+void ConsumerState::stop() {
+    const std::lock_guard lock(mutex_);
+    is_stopped_ = true;
+}
+
+void ConsumerState::finish() {
+    const bool may_wait = !client_->is_in_handler() && client_->check_may_wait();
+    {
+        std::unique_lock lock(mutex_);
+        // A handler that is running releases itself.
+        if (is_running_ && !may_wait) return;
+        changed_.wait(lock, [this] { return !is_running_; });
+    }
+    if (may_wait) worker_.join();
+    release();
+}
+
+void ConsumerState::release() {
+    leveret::Client::Handler handler;
+    {
+        const std::lock_guard lock(mutex_);
+        handler.swap(handler_);
+    }
+    client_->run_guarded("a handler's destructor", [&] { handler = nullptr; });
+    client_->remove(*this);
+}
+
+void ConsumerState::push(std::unique_ptr<Received> delivery) {
+    const std::lock_guard lock(mutex_);
+    waiting_.push_back(std::move(delivery));
+    if (!is_scheduled_) schedule();
+}
+
+std::deque<std::unique_ptr<Received>> ConsumerState::take_back() {
+    const std::lock_guard lock(mutex_);
+    return std::exchange(waiting_, {});
+}
+
+/// Requires mutex_, so that no task is posted after stop().
+void ConsumerState::schedule() {
+    is_scheduled_ = !is_stopped_ && !waiting_.empty();
+    if (!is_scheduled_) return;
+    std::function<void()> task = [self = shared_from_this()] { self->run(); };
+    client_->execute(worker_, task);
+}
+
+void ConsumerState::run() {
+    std::unique_lock lock(mutex_);
+    if (is_stopped_) return;
+    is_running_ = true;
+    for (int count = 0; count < kDeliveriesPerTask && !is_stopped_ && !waiting_.empty(); ++count) {
+        std::unique_ptr<Received> next = std::move(waiting_.front());
+        waiting_.pop_front();
+        lock.unlock();
+        client_->run_guarded(
+            "a handler", [&] { handler_(Access::delivery(std::move(next), client_)); });
+        lock.lock();
+    }
+    if (is_stopped_) {
+        lock.unlock();
+        release();
+        lock.lock();
+    }
+    is_running_ = false;
+    changed_.notify_all();
+    schedule();
+}
+
+}  // namespace lvt::api

@@ -1,0 +1,47 @@
+// ConsumerState: passes a subscription's deliveries to its handler, one at a time.
+#pragma once
+
+#include "broker/client/client_state.h"
+#include "broker/client/subscription.h"
+
+namespace lvt::api {
+
+/// Any thread may use it.
+class ConsumerState final : public Inbox,
+                            public Stoppable,
+                            public std::enable_shared_from_this<ConsumerState> {
+public:
+    ConsumerState(std::shared_ptr<ClientState> client, leveret::Client::Handler handler)
+        : client_(std::move(client)), handler_(std::move(handler)) {}
+
+    Result<void> start(amqp::BasicConsume method, leveret::ConsumeOptions options);
+    /// Works like stop() and finish(), and ends the subscription in between.
+    void cancel();
+
+    void stop() override;
+    void finish() override;
+    void push(std::unique_ptr<Received> delivery) override;
+    std::deque<std::unique_ptr<Received>> take_back() override;
+
+private:
+    void schedule();
+    void run();
+    /// Destroys the handler, and leaves the client's list.
+    void release();
+
+    const std::shared_ptr<ClientState> client_;
+    /// It belongs to the loop's thread.
+    std::weak_ptr<Subscription> subscription_;
+    Worker worker_{"leveret handler"};
+
+    std::mutex mutex_;
+    std::condition_variable changed_;
+    /// It is read without the mutex while is_running_ is set.
+    leveret::Client::Handler handler_;
+    std::deque<std::unique_ptr<Received>> waiting_;  // guarded by mutex_
+    bool is_scheduled_ = false;                      // guarded by mutex_
+    bool is_running_ = false;                        // guarded by mutex_
+    bool is_stopped_ = false;                        // guarded by mutex_
+};
+
+}  // namespace lvt::api

@@ -1,0 +1,102 @@
+// Implements the public classes that refer to received messages: Delivery, Consumer and Transaction.
+#include "broker/client/consumer_state.h"
+
+namespace leveret {
+
+namespace {
+
+using lvt::api::Received;
+using lvt::api::Verdict;
+
+/// Without a verdict, the delivery counts as dropped.
+bool settle(Received* received, std::optional<Verdict> verdict) {
+    if (!received || !received->client) return false;
+    const auto client = std::move(received->client);
+    return client->settle(*received, verdict);
+}
+
+}  // namespace
+
+Delivery::Delivery(std::unique_ptr<Received> received) : received_(std::move(received)) {}
+Delivery::Delivery(Delivery&&) noexcept = default;
+
+Delivery& Delivery::operator=(Delivery&& other) noexcept {
+    const Delivery previous(std::exchange(received_, std::move(other.received_)));
+    return *this;
+}
+
+Delivery::~Delivery() { settle(received_.get(), std::nullopt); }
+
+std::string_view Delivery::body() const { return received_->message->body(); }
+std::string_view Delivery::exchange() const { return received_->message->exchange(); }
+std::string_view Delivery::routing_key() const { return received_->message->routing_key(); }
+bool Delivery::redelivered() const { return received_->redelivered; }
+std::optional<std::uint64_t> Delivery::offset() const { return received_->offset; }
+
+Properties Delivery::properties() const {
+    return lvt::api::decode_properties(received_->message->properties());
+}
+
+bool Delivery::ack() { return settle(received_.get(), Verdict::ack); }
+bool Delivery::reject() { return settle(received_.get(), Verdict::discard); }
+bool Delivery::requeue() { return settle(received_.get(), Verdict::requeue); }
+
+Consumer::Consumer(std::shared_ptr<lvt::api::ConsumerState> state) : state_(std::move(state)) {}
+Consumer::Consumer(Consumer&&) noexcept = default;
+
+Consumer& Consumer::operator=(Consumer&& other) noexcept {
+    const Consumer previous(std::exchange(state_, std::move(other.state_)));
+    return *this;
+}
+
+Consumer::~Consumer() { cancel(); }
+
+void Consumer::cancel() {
+    // Destroying the handler may destroy this object.
+    if (const auto state = state_) state->cancel();
+}
+
+Transaction::Transaction(std::shared_ptr<lvt::api::ClientState> client)
+    : client_(std::move(client)) {}
+Transaction::Transaction(Transaction&&) noexcept = default;
+Transaction& Transaction::operator=(Transaction&&) noexcept = default;
+Transaction::~Transaction() = default;
+
+void Transaction::publish(Message message) { messages_.push_back(std::move(message)); }
+void Transaction::ack(Delivery delivery) { deliveries_.push_back(std::move(delivery)); }
+
+void Transaction::rollback() {
+    messages_.clear();
+    deliveries_.clear();
+}
+
+Result<void> Transaction::commit() {
+    using lvt::api::Access;
+    using lvt::api::invalid;
+    std::vector<Delivery> deliveries = std::exchange(deliveries_, {});
+    lvt::api::Commit commit;
+    for (Message& message : std::exchange(messages_, {})) {
+        Result<lvt::api::Outgoing> encoded = lvt::api::encode(std::move(message));
+        if (!encoded) return encoded.error();
+        commit.messages.push_back(std::move(*encoded));
+    }
+    for (Delivery& delivery : deliveries) {
+        const Received* const one = Access::received(delivery).get();
+        if (!one || one->client != client_)
+            return invalid("a delivery is settled already, or belongs to another client");
+        if (!one->source->is_transactional)
+            return invalid("a delivery's consumer lacks ConsumeOptions::transactional");
+        if (one->source != Access::received(deliveries.front())->source)
+            return invalid("the deliveries come from two consumers, or from before a reconnect");
+    }
+    for (Delivery& delivery : deliveries) {
+        commit.deliveries.push_back(std::move(Access::received(delivery)));
+        commit.deliveries.back()->client.reset();
+    }
+    if (commit.messages.empty() && commit.deliveries.empty()) return {};
+    return client_->await<void>([&commit](lvt::api::Engine& engine, lvt::api::Done done) {
+        start_commit(engine, std::move(commit), std::move(done));
+    });
+}
+
+}  // namespace leveret

@@ -1,0 +1,273 @@
+#include "broker/client/engine.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace lvt::api {
+
+namespace {
+
+constexpr Milliseconds kBackoffMin{50};
+constexpr Milliseconds kBackoffMax{2000};
+constexpr Milliseconds kRestoreRetry{1000};
+constexpr std::size_t kSpareChannelsMax = 4;
+
+Error closed_error() { return {"the client is closed", ErrorCode::closed}; }
+
+}  // namespace
+
+Milliseconds backoff(std::size_t failures) {
+    if (failures == 0) return Milliseconds(0);
+    return std::min(kBackoffMax, kBackoffMin * (1 << std::min<std::size_t>(failures - 1, 10)));
+}
+
+Engine::Engine(Host& host, const leveret::ClientOptions& options, Events events)
+    : host_(host),
+      timeout_(options.timeout),
+      reconnects_(options.reconnect),
+      events_(std::move(events)) {}
+
+void Engine::connect(Done done) {
+    if (ending_) return done(*ending_);
+    timer_ = std::make_unique<broker::LoopTimer>(host_.loop(), [this] { on_timer(); });
+    connected_ = std::move(done);
+    deadline_ = now() + timeout_;
+    wake_at(deadline_);
+    dial();
+}
+
+void Engine::dial() {
+    phase_ = Phase::dialling;
+    transport_ = host_.dial(address_, *this);
+}
+
+void Engine::on_open() {
+    phase_ = Phase::restoring;
+    opened_at_ = now();
+    last_failure_.clear();
+    unrestored_.clear();
+    restore_topology();
+}
+
+void Engine::on_end(const std::optional<Error>& error) {
+    const Error cause = error.value_or(closed_error());
+    if (phase_ == Phase::closing) {
+        const Done done = std::exchange(closed_, nullptr);
+        end(closed_error());
+        return done(error ? Result<void>(cause) : Result<void>());
+    }
+    const bool was_open = phase_ != Phase::dialling;
+    failures_ = was_open && now() - opened_at_ > kBackoffMax ? 0 : failures_ + 1;
+    if (connected_) {
+        // A refused login says more than another host that is down.
+        if (!refusal_ && cause.code != ErrorCode::disconnected) refusal_ = cause;
+        if (failures_ >= host_.address_count()) return end(refusal_.value_or(cause));
+    } else if (std::exchange(last_failure_, cause.message) != cause.message) {
+        report({cause.message, was_open ? ErrorCode::disconnected : cause.code});
+    }
+    drop_connection(cause);
+    if (!connected_ && !reconnects_) return end({cause.message, ErrorCode::closed});
+    address_ = (address_ + 1) % host_.address_count();
+    dial_at_ = now() + backoff(failures_ / host_.address_count());
+    wake_at(dial_at_);
+}
+
+void Engine::drop_connection(const Error& error) {
+    if (!ending_) phase_ = Phase::waiting;
+    is_restoring_ = false;
+    restore_at_.reset();
+    spare_channels_.clear();
+    for (const auto& [number, channel] : std::exchange(channels_, {})) channel->end(error, true);
+    transport_.reset();
+}
+
+void Engine::end(const Error& error) {
+    if (ending_) return;
+    ending_ = error;
+    phase_ = Phase::ended;
+    timer_.reset();
+    for (const auto& job : std::exchange(jobs_, {})) job->fail(error);
+    drop_connection(error);
+    events_.on_end(error);
+    if (const Done done = std::exchange(connected_, nullptr)) done(error);
+    if (const Done done = std::exchange(closed_, nullptr)) done(error);
+}
+
+void Engine::close(Done done) {
+    if (ending_) return done(*ending_);
+    closed_ = std::move(done);
+    deadline_ = now() + timeout_;
+    continue_close();
+}
+
+void Engine::on_idle() {
+    if (closed_) wake_at(now());
+}
+
+void Engine::continue_close() {
+    const bool is_late = now() >= deadline_;
+    const auto is_busy = [](const auto& job) { return job->is_busy(); };
+    if (!is_late && (phase_ == Phase::closing || std::ranges::any_of(jobs_, is_busy)))
+        return wake_at(deadline_);
+    if (!is_ready()) {
+        const Error error = phase_ == Phase::closing
+                                ? timeout_error()
+                                : Error{"the client is not connected", ErrorCode::disconnected};
+        const Done done = std::exchange(closed_, nullptr);
+        end(closed_error());
+        return done(error);
+    }
+    phase_ = Phase::closing;
+    for (const auto& job : std::exchange(jobs_, {})) job->fail(closed_error());
+    for (const auto& [number, channel] : channels_) channel->end(std::nullopt, true);
+    transport_->close();
+    deadline_ = now() + timeout_;
+    wake_at(deadline_);
+}
+
+void Engine::add(const std::shared_ptr<Job>& job) {
+    if (phase_ >= Phase::closing) return job->fail(ending_.value_or(closed_error()));
+    jobs_.push_back(job);
+    job->advance();
+}
+
+void Engine::remove(Job& job) {
+    const auto found = std::ranges::find(jobs_, &job, &std::shared_ptr<Job>::get);
+    if (found != jobs_.end()) jobs_.erase(found);
+    on_idle();
+}
+
+void Engine::advance_jobs() {
+    // A job may remove itself, but no other.
+    for (const auto& job : std::vector(jobs_)) job->advance();
+}
+
+void Engine::wake_at(Milliseconds time) {
+    if (timer_) timer_->arm_at_latest(time, now());
+}
+
+void Engine::on_timer() {
+    if (connected_ && now() >= deadline_) end(timeout_error());
+    if (connected_) wake_at(deadline_);
+    if (phase_ == Phase::waiting) now() >= dial_at_ ? dial() : wake_at(dial_at_);
+    if (restore_at_) now() >= *restore_at_ ? restore_topology() : wake_at(*restore_at_);
+    advance_jobs();
+    if (closed_) continue_close();
+    host_.flush();
+}
+
+Error Engine::timeout_error() const {
+    std::string reason = "the broker has not replied";
+    if (phase_ < Phase::restoring)
+        reason = last_failure_.empty() ? "there is no connection" : last_failure_;
+    else if (transport_ && !transport_->blocked_reason().empty())
+        reason = fmt::format("the broker blocks publishers: {}", transport_->blocked_reason());
+    return {fmt::format("timeout after {} ms: {}", timeout_.count(), reason), ErrorCode::timeout};
+}
+
+bool Engine::may_repeat(const Error& error) const {
+    return reconnects_ && phase_ == Phase::waiting && error.code == ErrorCode::disconnected;
+}
+
+Result<ChannelPtr> Engine::open_channel() {
+    std::size_t number = 1;
+    for (auto used = channels_.begin(); used != channels_.end() && used->first == number; ++used)
+        ++number;
+    if (number > transport_->channel_max())
+        return Error{fmt::format("all {} channels of the connection are in use", number - 1)};
+    const auto free = static_cast<std::uint16_t>(number);
+    return channels_[free] = std::make_shared<Channel>(*transport_, free);
+}
+
+Result<ChannelPtr> Engine::borrow_channel() {
+    std::erase_if(spare_channels_, [](const ChannelPtr& one) { return !one->is_open(); });
+    if (spare_channels_.empty()) return open_channel();
+    ChannelPtr channel = std::move(spare_channels_.back());
+    spare_channels_.pop_back();
+    return channel;
+}
+
+void Engine::give_back(const ChannelPtr& channel) {
+    if (spare_channels_.size() >= kSpareChannelsMax) return channel->close();
+    if (channel->is_open()) spare_channels_.push_back(channel);
+}
+
+void Engine::restore_topology() {
+    restore_at_.reset();
+    if (phase_ != Phase::restoring && !is_ready()) return;
+    if (!std::exchange(is_restoring_, true)) restore_from(topology_.entries().begin());
+}
+
+void Engine::restore_from(Topology::Entries::const_iterator next) {
+    if (next == topology_.entries().end()) return on_restored();
+    Result<ChannelPtr> borrowed = borrow_channel();
+    if (!borrowed) {
+        report(borrowed.error());
+        return on_restored();
+    }
+    const auto on_reply = [this, key = next->first, channel = *borrowed](const auto& reply) {
+        if (!is_restoring_) return;
+        give_back(channel);
+        if (!reply && unrestored_.insert(key).second) {
+            const Error& error = reply.error();
+            report({"cannot restore a declaration or binding: " + error.message, error.code});
+        }
+        // The previous connection may still own an exclusive queue, or a queue's node may be down.
+        if (!reply && std::get<0>(key) == Topology::Kind::queue &&
+            reply.error().code != ErrorCode::invalid) {
+            restore_at_ = now() + kRestoreRetry;
+            wake_at(*restore_at_);
+        }
+        restore_from(topology_.entries().upper_bound(key));
+    };
+    (*borrowed)->call(next->second, on_reply);
+}
+
+void Engine::on_restored() {
+    is_restoring_ = false;
+    phase_ = Phase::ready;
+    if (const Done done = std::exchange(connected_, nullptr)) done({});
+    advance_jobs();
+}
+
+Channel* Engine::find(std::uint16_t number) const {
+    const auto found = channels_.find(number);
+    return found != channels_.end() && found->second->is_open() ? found->second.get() : nullptr;
+}
+
+void Engine::on_reply(std::uint16_t channel, const amqp::Method& reply) {
+    if (Channel* const one = find(channel)) one->on_reply(reply);
+}
+
+void Engine::on_delivery(std::uint16_t channel, Incoming delivery) {
+    Channel* const one = find(channel);
+    if (one && one->events.on_delivery) one->events.on_delivery(std::move(delivery));
+}
+
+void Engine::on_return(std::uint16_t channel, const broker::CarriedMessage& message) {
+    Channel* const one = find(channel);
+    if (one && one->events.on_return) one->events.on_return(message);
+}
+
+void Engine::on_confirm(
+    std::uint16_t channel, std::uint64_t first, std::uint64_t last, bool accepted) {
+    Channel* const one = find(channel);
+    if (one && one->events.on_confirm) one->events.on_confirm(first, last, accepted);
+}
+
+void Engine::on_cancel(std::uint16_t channel) {
+    Channel* const one = find(channel);
+    if (one && one->events.on_cancel) one->events.on_cancel();
+}
+
+void Engine::on_closed(std::uint16_t channel, const std::optional<Error>& error) {
+    const auto closed = channels_.extract(channel);
+    if (!closed) return;
+    // The connection lives on, whatever the reply code says.
+    std::optional<Error> cause = error;
+    if (cause && cause->code == ErrorCode::disconnected) cause->code = ErrorCode::other;
+    closed.mapped()->end(cause, false);
+}
+
+}  // namespace lvt::api

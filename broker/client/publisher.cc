@@ -1,0 +1,178 @@
+#include "broker/client/publisher.h"
+
+#include <fmt/format.h>
+
+namespace lvt::api {
+
+namespace {
+
+/// Beyond this many exchanges, those without unconfirmed messages give up their channels.
+constexpr std::size_t kRoutesMax = 32;
+
+/// basic.return has no number, so the message is found by its content. The broker may have
+/// reordered or added headers. Of two equal messages, it does not matter which one counts.
+void mark_returned(
+    std::map<std::uint64_t, Publication>& sent, const broker::CarriedMessage& returned) {
+    Publication* best = nullptr;
+    for (auto& [number, one] : sent) {
+        const Outgoing& message = one.message;
+        if (one.is_returned || !message.mandatory || message.routing_key != returned.routing_key ||
+            message.body != returned.body)
+            continue;
+        const bool is_equal =
+            message.properties == returned.properties ||
+            decode_properties(message.properties) == decode_properties(returned.properties);
+        if (!best || is_equal) best = &one;
+        if (is_equal) break;
+    }
+    if (best) best->is_returned = true;
+}
+
+}  // namespace
+
+Error unroutable(const broker::CarriedMessage& message) {
+    return {
+        fmt::format(
+            "no queue gets the routing key '{}' from exchange '{}'",
+            message.routing_key,
+            message.exchange),
+        ErrorCode::unroutable};
+}
+
+void Publisher::publish(Publication publication) {
+    if (ending_) return publication.done(*ending_);
+    publication.id = ++last_id_;
+    // The broker removes BCC, so a return cannot be told from that of a similar message.
+    publication.goes_alone = publication.message.has_bcc && publication.message.mandatory;
+    ++unfinished_;
+    if (publication.deadline < earliest_) engine_.wake_at(earliest_ = publication.deadline);
+    const Bytes& exchange = publication.message.exchange;
+    if (routes_.size() >= kRoutesMax && !routes_.contains(exchange)) close_idle_routes();
+    RoutePtr& route = routes_[exchange];
+    if (!route) route = std::make_shared<Route>();
+    route->waiting.push_back(std::move(publication));
+    send(route);
+}
+
+void Publisher::flush(Done done) {
+    if (ending_) return done(*ending_);
+    if (unfinished_ == 0) return done({});
+    flushes_.push_back({last_id_, unfinished_, std::move(done)});
+}
+
+void Publisher::close_idle_routes() {
+    std::erase_if(routes_, [](const auto& entry) {
+        const Route& route = *entry.second;
+        if (!route.sent.empty() || !route.waiting.empty()) return false;
+        if (route.channel) route.channel->close();
+        return true;
+    });
+}
+
+Result<void> Publisher::open(const RoutePtr& route) {
+    if (route->channel) return {};
+    Result<ChannelPtr> channel = engine_.open_channel();
+    if (!channel) return channel.error();
+    route->channel = *channel;
+    route->last_number = 0;
+    route->channel->events = {
+        .on_return = [route](const auto& message) { mark_returned(route->sent, message); },
+        .on_confirm =
+            [this, route](std::uint64_t first, std::uint64_t last, bool accepted) {
+                on_confirm(route, first, last, accepted);
+            },
+        .on_lost = [this, route](
+                       const Error& error,
+                       bool of_connection) { on_lost(route, error, of_connection); }};
+    route->channel->call(amqp::ConfirmSelect{});
+    return {};
+}
+
+void Publisher::send(const RoutePtr& route) {
+    auto& sent = route->sent;
+    for (auto& waiting = route->waiting; !waiting.empty(); waiting.pop_front()) {
+        Publication& next = waiting.front();
+        if (!sent.empty() && (next.goes_alone || sent.begin()->second.goes_alone)) return;
+        if (!engine_.is_ready() || !engine_.transport().can_publish()) return;
+        Result<void> possible = engine_.transport().check(next.message);
+        if (possible) possible = open(route);
+        if (!possible) {
+            finish(next, possible);
+            continue;
+        }
+        route->channel->publish(next.message);
+        sent.emplace_hint(sent.end(), ++route->last_number, std::move(next));
+    }
+}
+
+void Publisher::on_confirm(
+    const RoutePtr& route, std::uint64_t first, std::uint64_t last, bool accepted) {
+    auto& sent = route->sent;
+    for (auto at = sent.lower_bound(first); at != sent.end() && at->first <= last;) {
+        Publication& one = at->second;
+        if (!accepted)
+            finish(one, Error{"the broker has not accepted the message", ErrorCode::nacked});
+        else if (one.is_returned)
+            finish(one, unroutable(one.message));
+        else
+            finish(one, {});
+        at = sent.erase(at);
+    }
+    send(route);
+}
+
+void Publisher::on_lost(const RoutePtr& route, const Error& error, bool of_connection) {
+    route->channel.reset();
+    auto sent = std::exchange(route->sent, {});
+    // The broker does not say which message has closed the channel, so each is tried alone.
+    const bool is_to_blame = !of_connection && sent.size() == 1;
+    for (auto at = sent.rbegin(); at != sent.rend(); ++at) {
+        Publication& one = at->second;
+        if (is_to_blame) finish(one, error);
+        if (!one.done) continue;
+        one.is_returned = false;
+        one.goes_alone |= !of_connection;
+        route->waiting.push_front(std::move(one));
+    }
+    send(route);
+}
+
+void Publisher::advance() {
+    if (engine_.now() >= earliest_) {
+        earliest_ = Milliseconds::max();
+        for (const auto& [exchange, route] : routes_) expire(*route);
+    }
+    if (earliest_ != Milliseconds::max()) engine_.wake_at(earliest_);
+    for (const auto& [exchange, route] : routes_) send(route);
+}
+
+void Publisher::expire(Route& route) {
+    const Milliseconds now = engine_.now();
+    const auto check = [&](Publication& one) {
+        if (one.done && now >= one.deadline) finish(one, engine_.timeout_error());
+        if (one.done) earliest_ = std::min(earliest_, one.deadline);
+    };
+    // A sent message stays, since its return must not be taken for another one's.
+    for (auto& [number, one] : route.sent) check(one);
+    for (Publication& one : route.waiting) check(one);
+    std::erase_if(route.waiting, [](const Publication& one) { return !one.done; });
+}
+
+void Publisher::fail(const Error& error) {
+    ending_ = error;
+    for (const auto& [exchange, route] : std::exchange(routes_, {})) {
+        for (auto& [number, one] : std::exchange(route->sent, {})) finish(one, error);
+        for (Publication& one : std::exchange(route->waiting, {})) finish(one, error);
+    }
+}
+
+void Publisher::finish(Publication& publication, const Result<void>& result) {
+    if (!publication.done) return;
+    std::exchange(publication.done, nullptr)(result);
+    for (Flush& flush : flushes_)
+        if (publication.id <= flush.last_id && --flush.left == 0) flush.done({});
+    std::erase_if(flushes_, [](const Flush& flush) { return flush.left == 0; });
+    if (--unfinished_ == 0) engine_.on_idle();
+}
+
+}  // namespace lvt::api

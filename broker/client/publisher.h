@@ -1,0 +1,71 @@
+// Publisher: sends messages, and gives each its result. Each exchange has a channel of its own, so
+// that a missing or forbidden exchange does not disturb the messages to others.
+#pragma once
+
+#include "broker/client/engine.h"
+
+namespace lvt::api {
+
+struct Publication {
+    Outgoing message;
+    Milliseconds deadline{0};
+    /// It is empty once it has been called.
+    Done done;
+    /// The publisher numbers its messages in the order of their arrival.
+    std::uint64_t id = 0;
+    bool is_returned = false;
+    /// No other message is unconfirmed on the channel together with this one.
+    bool goes_alone = false;
+};
+
+class Publisher final : public Job {
+public:
+    explicit Publisher(Engine& engine) : engine_(engine) {}
+
+    void publish(Publication publication);
+    /// Calls `done` when all earlier messages have their result.
+    void flush(Done done);
+
+    void advance() override;
+    void fail(const Error& error) override;
+    bool is_busy() const override { return unfinished_ > 0; }
+
+private:
+    /// The messages to one exchange.
+    struct Route {
+        ChannelPtr channel;
+        std::uint64_t last_number = 0;
+        /// The key is the number of the confirm.
+        std::map<std::uint64_t, Publication> sent;
+        std::deque<Publication> waiting;
+    };
+    using RoutePtr = std::shared_ptr<Route>;
+
+    struct Flush {
+        std::uint64_t last_id = 0;
+        std::size_t left = 0;
+        Done done;
+    };
+
+    void send(const RoutePtr& route);
+    Result<void> open(const RoutePtr& route);
+    void close_idle_routes();
+    void on_confirm(const RoutePtr& route, std::uint64_t first, std::uint64_t last, bool accepted);
+    void on_lost(const RoutePtr& route, const Error& error, bool of_connection);
+    void expire(Route& route);
+    void finish(Publication& publication, const Result<void>& result);
+
+    Engine& engine_;
+    std::map<Bytes, RoutePtr> routes_;
+    std::vector<Flush> flushes_;
+    std::uint64_t last_id_ = 0;
+    std::size_t unfinished_ = 0;
+    /// No message expires before this time.
+    Milliseconds earliest_ = Milliseconds::max();
+    std::optional<Error> ending_;
+};
+
+/// Returns the error for a message that the broker has returned.
+[[nodiscard]] Error unroutable(const broker::CarriedMessage& message);
+
+}  // namespace lvt::api

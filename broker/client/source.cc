@@ -1,0 +1,43 @@
+#include "broker/client/source.h"
+
+#include "broker/client/publisher.h"
+
+namespace lvt::api {
+
+void Source::settle(const Received& delivery, Verdict verdict) {
+    // RabbitMQ's streams take only acks, and the other verdicts mean the same there.
+    channel->settle(delivery.tag, delivery.offset ? Verdict::ack : verdict);
+    if (is_transactional) commit(delivery.source, [](const Result<void>&) {});
+    if (channel->is_open()) on_settled(delivery);
+}
+
+void Source::drop(std::unique_ptr<Received> delivery) { settle(*delivery, Verdict::retry); }
+
+void Source::on_settled(const Received&) {
+    if (--unsettled == 0 && is_retired_) retire();
+}
+
+void Source::retire() {
+    is_retired_ = true;
+    if (unsettled > 0) return;
+    // A close would overtake the pending commits, so it waits behind them.
+    if (is_transactional)
+        channel->call(amqp::TxCommit{}, [channel = channel](const auto&) { channel->close(); });
+    else
+        channel->close();
+}
+
+void Source::commit(const std::shared_ptr<Source>& source, std::function<void(Result<void>)> done) {
+    Channel& channel = *source->channel;
+    if (!channel.is_open()) return done(Error{"the channel is lost", ErrorCode::disconnected});
+    channel.events.on_return = [source](const broker::CarriedMessage& message) {
+        if (!source->returned_) source->returned_ = unroutable(message);
+    };
+    channel.call(amqp::TxCommit{}, [source, done = std::move(done)](const auto& reply) {
+        const std::optional<Error> returned = std::exchange(source->returned_, std::nullopt);
+        if (!reply) return done(reply.error());
+        done(returned ? Result<void>(*returned) : Result<void>());
+    });
+}
+
+}  // namespace lvt::api

@@ -1,0 +1,243 @@
+#include "broker/client/subscription.h"
+
+#include <fmt/format.h>
+
+namespace lvt::api {
+
+namespace {
+
+/// A consumer that has lasted this long is resumed at once.
+constexpr Milliseconds kStableAfter{5000};
+
+amqp::BasicConsume at_offset(amqp::BasicConsume method, const leveret::Value& offset) {
+    // The client has checked the first offset, and the cursor makes only numbers.
+    const amqp::Table table = encode({{kOffsetArgument, offset}}).value();
+    for (const auto& [name, value] : table.view()) method.arguments.add_value(name, value);
+    return method;
+}
+
+}  // namespace
+
+/// This is the source of one attempt.
+class Subscription::Feed final : public Source {
+public:
+    Feed(ChannelPtr channel, const std::shared_ptr<Subscription>& owner)
+        : Source(std::move(channel), owner->options_.transactional), owner_(owner) {}
+
+    void drop(std::unique_ptr<Received> delivery) override {
+        if (const auto owner = current_owner()) return owner->on_dropped(std::move(delivery));
+        Source::drop(std::move(delivery));
+    }
+
+    void on_settled(const Received& delivery) override {
+        const auto owner = current_owner();
+        if (owner && owner->cursor_ && delivery.offset)
+            owner->cursor_->on_settled(*delivery.offset);
+        Source::on_settled(delivery);
+    }
+
+    /// Returns null once the subscription has given up this attempt.
+    std::shared_ptr<Subscription> current_owner() const {
+        auto owner = owner_.lock();
+        return owner && owner->feed_.get() == this ? owner : nullptr;
+    }
+
+private:
+    const std::weak_ptr<Subscription> owner_;
+};
+
+Subscription::Subscription(
+    Engine& engine, amqp::BasicConsume method, leveret::ConsumeOptions options,
+    std::shared_ptr<Inbox> inbox, Done started)
+    : engine_(engine),
+      method_(std::move(method)),
+      options_(std::move(options)),
+      inbox_(std::move(inbox)),
+      started_(std::move(started)),
+      deadline_(engine.now() + engine.timeout()) {
+    if (options_.offset) cursor_.emplace(*options_.offset, engine.time());
+}
+
+void Subscription::advance() {
+    if (has_ended_) return;
+    const Milliseconds now = engine_.now();
+    if (started_ || cancelled_) {
+        if (now >= deadline_) return fail(engine_.timeout_error());
+        engine_.wake_at(deadline_);
+    }
+    retry_until(now);
+    if (feed_ || !engine_.is_ready()) return;
+    now >= resume_at_ ? begin() : engine_.wake_at(resume_at_);
+}
+
+void Subscription::begin() {
+    if (!cursor_ && engine_.topology().is_stream(method_.queue) == true)
+        return on_interrupted(invalid("a stream needs ConsumeOptions::offset"));
+    begun_at_ = engine_.now();
+    Result<ChannelPtr> channel = engine_.open_channel();
+    if (!channel) return on_interrupted(channel.error());
+    const auto feed = feed_ = std::make_shared<Feed>(*channel, share(this));
+    feed->channel->events = {
+        .on_delivery = [self = share(this),
+                        feed](Incoming incoming) { self->on_delivery(feed, std::move(incoming)); },
+        .on_cancel =
+            [feed] {
+                const auto self = feed->current_owner();
+                if (!self) return;
+                self->on_interrupted({"the broker has cancelled it", ErrorCode::not_found});
+                if (self->cursor_) self->cursor_->on_deleted();
+            },
+        .on_lost =
+            [feed](const Error& error, bool) {
+                if (const auto self = feed->current_owner()) self->on_interrupted(error);
+            }};
+    if (cursor_ && cursor_->knows_oldest()) return read_oldest([this] { consume(); });
+    if (!cursor_ || !started_ || !cursor_->starts_at_end()) return consume();
+    amqp::QueueDeclare count;
+    count.queue = method_.queue;
+    count.passive = true;
+    feed->channel->call(count, [feed](const Result<amqp::Method>& reply) {
+        const auto self = feed->current_owner();
+        const auto* const ok = reply ? std::get_if<amqp::QueueDeclareOk>(&reply.value()) : nullptr;
+        if (!self || !self->cursor_ || !ok) return;
+        self->cursor_->set_length(ok->message_count);
+        self->consume();
+    });
+}
+
+void Subscription::consume() {
+    Channel& channel = *feed_->channel;
+    if (options_.transactional) channel.call(amqp::TxSelect{});
+    channel.call(amqp::BasicQos{0, options_.prefetch, false});
+    channel.call(
+        cursor_ ? at_offset(method_, cursor_->position()) : method_,
+        [feed = feed_](const Result<amqp::Method>& reply) {
+            const auto self = feed->current_owner();
+            if (self && reply) self->on_started();
+        });
+}
+
+void Subscription::read_oldest(std::function<void()> then) {
+    Result<ChannelPtr> channel = engine_.open_channel();
+    if (!channel) return on_interrupted(channel.error());
+    probe_ = *channel;
+    const auto on_oldest = [feed = feed_, then = std::move(then)](const Incoming& incoming) {
+        const auto self = feed->current_owner();
+        if (!self || !self->cursor_) return;
+        self->cursor_->on_oldest(offset_of(*incoming.message).value_or(0), *incoming.message);
+        // Until the consumer has started, only the probe would notice a deletion of the stream.
+        then ? then() : self->close_probe();
+    };
+    const auto on_lost = [feed = feed_](const Error& error, bool) {
+        if (const auto self = feed->current_owner()) self->on_interrupted(error);
+    };
+    const auto on_cancel = [feed = feed_] {
+        if (feed->channel->is_open()) feed->channel->events.on_cancel();
+    };
+    probe_->events = {.on_delivery = on_oldest, .on_cancel = on_cancel, .on_lost = on_lost};
+    amqp::BasicConsume method;
+    method.queue = method_.queue;
+    method.consumer_tag = method_.consumer_tag + "-probe";
+    probe_->call(amqp::BasicQos{0, 1, false});
+    probe_->call(at_offset(method, "first"));
+}
+
+void Subscription::close_probe() {
+    if (probe_) std::exchange(probe_, nullptr)->close();
+}
+
+void Subscription::on_started() {
+    close_probe();
+    last_failure_.clear();
+    if (!std::exchange(is_counted_, true)) engine_.topology().add_consumer(method_.queue);
+    if (const Done started = std::exchange(started_, nullptr)) started({});
+    if (!cursor_) return;
+    cursor_->on_started();
+    if (!cursor_->knows_oldest() && !cancelled_) read_oldest(nullptr);
+}
+
+void Subscription::on_delivery(const std::shared_ptr<Feed>& feed, Incoming incoming) {
+    ++feed->unsettled;
+    auto delivery = std::make_unique<Received>(Received{std::move(incoming), feed});
+    if (cursor_) delivery->offset = offset_of(*delivery->message);
+    const bool is_wanted =
+        feed == feed_ && (!cursor_ || !delivery->offset || cursor_->accept(*delivery->offset));
+    if (is_wanted) return inbox_->push(std::move(delivery));
+    feed->settle(*delivery, Verdict::requeue);
+}
+
+void Subscription::on_dropped(std::unique_ptr<Received> delivery) {
+    retries_.push_back({engine_.now() + options_.retry_delay, std::move(delivery)});
+    engine_.wake_at(retries_.front().at);
+}
+
+void Subscription::retry_until(Milliseconds time) {
+    for (; !retries_.empty() && retries_.front().at <= time; retries_.pop_front()) {
+        std::unique_ptr<Received>& delivery = retries_.front().delivery;
+        delivery->redelivered = true;
+        // A stream cannot take a message back, so the client repeats it.
+        if (delivery->offset)
+            inbox_->push(std::move(delivery));
+        else
+            delivery->source->settle(*delivery, Verdict::retry);
+    }
+    if (!retries_.empty()) engine_.wake_at(retries_.front().at);
+}
+
+void Subscription::release() {
+    close_probe();
+    const std::shared_ptr<Feed> feed = std::exchange(feed_, nullptr);
+    if (!feed) return;
+    auto unused = inbox_->take_back();
+    for (Retry& retry : std::exchange(retries_, {})) unused.push_back(std::move(retry.delivery));
+    // Closing the channel requeues them all at once, and in their order.
+    if (unused.size() == feed->unsettled) feed->unsettled = 0;
+    if (feed->unsettled > 0)
+        for (const auto& delivery : unused) feed->settle(*delivery, Verdict::requeue);
+    feed->retire();
+}
+
+void Subscription::on_interrupted(const Error& error) {
+    if (cancelled_ || (started_ && !engine_.may_repeat(error))) return fail(error);
+    release();
+    // The engine reports a lost connection, and calls advance() on the next one.
+    if (!engine_.is_ready()) return;
+    if (std::exchange(last_failure_, error.message) != error.message) {
+        engine_.report(
+            {fmt::format(
+                 "the consumer of queue '{}' is interrupted: {}", method_.queue, error.message),
+             error.code});
+    }
+    failures_ = engine_.now() - begun_at_ > kStableAfter ? 1 : failures_ + 1;
+    resume_at_ = engine_.now() + backoff(failures_);
+    engine_.wake_at(resume_at_);
+    // Such a queue went with the closed channel. One that was deleted on purpose stays deleted.
+    if (error.code != ErrorCode::not_found && engine_.topology().is_auto_delete(method_.queue))
+        engine_.restore_topology();
+}
+
+void Subscription::cancel(Done done) {
+    if (has_ended_ || cancelled_) return done({});
+    cancelled_ = std::move(done);
+    const Error ended{"the consumer is cancelled", ErrorCode::closed};
+    if (!feed_) return fail(ended);
+    close_probe();
+    deadline_ = engine_.now() + engine_.timeout();
+    engine_.wake_at(deadline_);
+    feed_->channel->call(
+        amqp::BasicCancel{method_.consumer_tag, false},
+        [self = share(this), ended](const auto&) { self->fail(ended); });
+}
+
+void Subscription::fail(const Error& error) {
+    if (std::exchange(has_ended_, true)) return;
+    const auto self = shared_from_this();
+    release();
+    inbox_.reset();
+    if (is_counted_) engine_.topology().remove_consumer(method_.queue);
+    engine_.remove(*this);
+    if (started_) std::exchange(started_, nullptr)(error);
+    if (cancelled_) std::exchange(cancelled_, nullptr)({});
+}
+
+}  // namespace lvt::api

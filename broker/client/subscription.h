@@ -1,0 +1,78 @@
+// Subscription: a consumer as the engine sees it. It starts basic.consume on a channel of its own,
+// and again whenever that is lost or cancelled by the broker.
+#pragma once
+
+#include "broker/client/engine.h"
+#include "broker/client/source.h"
+#include "broker/client/stream_cursor.h"
+
+namespace lvt::api {
+
+/// Holds the deliveries that wait for a handler.
+class Inbox {
+public:
+    virtual ~Inbox() = default;
+    virtual void push(std::unique_ptr<Received> delivery) = 0;
+    /// Removes those that the handler has not been given.
+    virtual std::deque<std::unique_ptr<Received>> take_back() = 0;
+};
+
+class Subscription final : public Job {
+public:
+    /// `method` has the arguments of `options`, except for the offset. `started` gets the result
+    /// of the first attempt; after an error there is no other.
+    Subscription(
+        Engine& engine, amqp::BasicConsume method, leveret::ConsumeOptions options,
+        std::shared_ptr<Inbox> inbox, Done started);
+
+    /// Calls `done` when the broker has ended the consumer, or cannot be asked.
+    void cancel(Done done);
+
+    void advance() override;
+    void fail(const Error& error) override;
+
+private:
+    class Feed;
+    struct Retry {
+        Milliseconds at;
+        std::unique_ptr<Received> delivery;
+    };
+
+    void begin();
+    void consume();
+    /// Reads the oldest message of the stream on another channel, and then calls `then`.
+    void read_oldest(std::function<void()> then);
+    void close_probe();
+    void on_started();
+    void on_delivery(const std::shared_ptr<Feed>& feed, Incoming incoming);
+    void on_dropped(std::unique_ptr<Received> delivery);
+    void on_interrupted(const Error& error);
+    void retry_until(Milliseconds time);
+    /// Requeues what the program does not hold, and lets go of the channels.
+    void release();
+
+    Engine& engine_;
+    const amqp::BasicConsume method_;
+    const leveret::ConsumeOptions options_;
+    std::shared_ptr<Inbox> inbox_;
+    /// It is set until the first attempt has its result.
+    Done started_;
+    /// It is set while basic.cancel awaits its reply.
+    Done cancelled_;
+    /// It limits the first attempt, and the cancel.
+    Milliseconds deadline_;
+    bool has_ended_ = false;
+    /// The topology counts this consumer.
+    bool is_counted_ = false;
+
+    std::shared_ptr<Feed> feed_;
+    ChannelPtr probe_;
+    std::optional<StreamCursor> cursor_;
+    std::deque<Retry> retries_;
+    std::size_t failures_ = 0;
+    Milliseconds begun_at_{0};
+    Milliseconds resume_at_{0};
+    std::string last_failure_;
+};
+
+}  // namespace lvt::api
