@@ -1,4 +1,14 @@
-# An AMQP client on a blocking socket, for `leveret bench`; URLs and TLS for broker/transfer too.
+# The client's side of an AMQP connection.
 leveret_library(leveret_amqp_client
-    SOURCES amqp_url.cc client_connection.cc client_tls.cc server_greeting.cc uri_secrets.cc
-    LIBRARIES leveret_protocol OpenSSL::SSL)
+    SOURCES
+        amqp_url.cc
+        client_connection.cc
+        client_tls.cc
+        endpoint.cc
+        link_login.cc
+        link_uri.cc
+        outbound_socket.cc
+        server_greeting.cc
+        spill_file.cc
+        uri_secrets.cc
+    LIBRARIES leveret_net OpenSSL::SSL)

@@ -18,6 +18,6 @@ leveret_library(leveret_client
         topology.cc
         values.cc
         worker.cc
-    LIBRARIES leveret_transfer leveret_net)
+    LIBRARIES leveret_amqp_client leveret_net)
 target_include_directories(leveret_client PUBLIC
     $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/broker/include>)

@@ -1,7 +1,7 @@
 // Converts between the values of leveret/message.h and their wire form, and checks them.
 #pragma once
 
-#include "broker/transfer/amqp/endpoint.h"
+#include "broker/amqp_client/endpoint.h"
 #include "leveret/client.h"
 
 namespace lvt::api {

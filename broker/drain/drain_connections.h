@@ -2,8 +2,8 @@
 // ("here"), and the event loop that serves them while the drain waits.
 #pragma once
 
+#include "broker/amqp_client/endpoint.h"
 #include "broker/net/io/event_loop.h"
-#include "broker/transfer/amqp/endpoint.h"
 
 #include <optional>
 

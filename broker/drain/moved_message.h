@@ -1,7 +1,7 @@
 // Computes the fingerprint and the new properties of a message that a drain moves.
 #pragma once
 
-#include "broker/transfer/amqp/endpoint.h"
+#include "broker/amqp_client/endpoint.h"
 
 #include <cstdint>
 

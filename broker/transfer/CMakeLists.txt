@@ -2,13 +2,8 @@
 find_package(Boost 1.81 REQUIRED COMPONENTS json)
 leveret_library(leveret_transfer
     SOURCES
-        amqp/outbound_socket.cc
         amqp/body_reservation.cc
         amqp/carried_message.cc
-        amqp/endpoint.cc
-        amqp/link_login.cc
-        amqp/link_uri.cc
-        amqp/spill_file.cc
         amqp/transfer.cc
         amqp/transfer_memory.cc
     COLD_SOURCES

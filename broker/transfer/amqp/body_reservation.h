@@ -5,7 +5,7 @@
 // three times the limit, and one of them at a time may exceed even that, in order of arrival.
 #pragma once
 
-#include "broker/transfer/amqp/endpoint_context.h"
+#include "broker/amqp_client/endpoint_context.h"
 
 namespace lvt::broker {
 

@@ -1,7 +1,7 @@
 // Functions that identify, compare and spill the messages of a transfer.
 #pragma once
 
-#include "broker/transfer/amqp/endpoint.h"
+#include "broker/amqp_client/endpoint.h"
 
 #include <optional>
 

@@ -5,8 +5,8 @@
 // waits, the bodies of such messages are on disk (transfer_memory.cc).
 #pragma once
 
+#include "broker/amqp_client/endpoint.h"
 #include "broker/transfer/amqp/body_reservation.h"
-#include "broker/transfer/amqp/endpoint.h"
 #include "broker/transfer/amqp/transfer_progress.h"
 
 #include <deque>

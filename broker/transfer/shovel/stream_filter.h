@@ -4,7 +4,7 @@
 // the message if it does not match.
 #pragma once
 
-#include "broker/transfer/amqp/endpoint.h"
+#include "broker/amqp_client/endpoint.h"
 
 #include <optional>
 #include <set>

@@ -1,8 +1,8 @@
 // StreamSource reads single facts from a stream on any broker, without moving a message.
 #pragma once
 
+#include "broker/amqp_client/endpoint.h"
 #include "broker/net/io/event_loop.h"
-#include "broker/transfer/amqp/endpoint.h"
 #include "broker/transfer/amqp/transfer_progress.h"
 
 namespace lvt::broker {

@@ -1,8 +1,8 @@
 // AmqpEndpoint: a client's AMQP connection on an event loop, to another broker or to this one.
 #pragma once
 
-#include "broker/transfer/amqp/endpoint_context.h"
-#include "broker/transfer/amqp/link_uri.h"
+#include "broker/amqp_client/endpoint_context.h"
+#include "broker/amqp_client/link_uri.h"
 #include "protocol/amqp/method.h"
 
 #include <functional>

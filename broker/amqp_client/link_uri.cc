@@ -1,4 +1,4 @@
-#include "broker/transfer/amqp/link_uri.h"
+#include "broker/amqp_client/link_uri.h"
 
 #include "protocol/base/log_text.h"
 

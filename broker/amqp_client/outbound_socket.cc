@@ -1,4 +1,4 @@
-#include "broker/transfer/amqp/outbound_socket.h"
+#include "broker/amqp_client/outbound_socket.h"
 
 #include "broker/amqp_client/client_tls.h"
 #include "broker/net/io/name_resolver.h"

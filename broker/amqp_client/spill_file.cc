@@ -1,4 +1,4 @@
-#include "broker/transfer/amqp/spill_file.h"
+#include "broker/amqp_client/spill_file.h"
 
 #include <fcntl.h>
 #include <sys/statvfs.h>

@@ -1,7 +1,7 @@
 // What an AmqpEndpoint says about itself when it logs in.
 #pragma once
 
-#include "broker/transfer/amqp/link_uri.h"
+#include "broker/amqp_client/link_uri.h"
 #include "protocol/amqp/method.h"
 
 namespace lvt::broker {

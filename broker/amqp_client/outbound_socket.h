@@ -2,8 +2,8 @@
 #pragma once
 
 #include "broker/amqp_client/amqp_url.h"
+#include "broker/amqp_client/endpoint_context.h"
 #include "broker/net/io/event_loop.h"
-#include "broker/transfer/amqp/endpoint_context.h"
 
 #include <algorithm>
 #include <deque>

@@ -1,7 +1,7 @@
-#include "broker/transfer/amqp/endpoint.h"
+#include "broker/amqp_client/endpoint.h"
 
-#include "broker/transfer/amqp/link_login.h"
-#include "broker/transfer/amqp/outbound_socket.h"
+#include "broker/amqp_client/link_login.h"
+#include "broker/amqp_client/outbound_socket.h"
 #include "protocol/amqp/command_assembler.h"
 #include "protocol/amqp/frame_decoder.h"
 #include "protocol/amqp/method_frame.h"

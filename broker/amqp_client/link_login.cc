@@ -1,4 +1,4 @@
-#include "broker/transfer/amqp/link_login.h"
+#include "broker/amqp_client/link_login.h"
 
 #include "broker/core/api/direct_login.h"
 

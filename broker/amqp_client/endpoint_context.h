@@ -1,8 +1,8 @@
 // EndpointContext: what the connections and transfers of one event loop have in common.
 #pragma once
 
+#include "broker/amqp_client/spill_file.h"
 #include "broker/net/io/name_resolver.h"
-#include "broker/transfer/amqp/spill_file.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/owned_fd.h"
 
