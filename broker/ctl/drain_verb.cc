@@ -4,7 +4,7 @@
 #include "broker/ctl/control_socket.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
-#include "broker/drain/queue_move.h"
+#include "broker/links/drain/queue_move.h"
 
 #include <fmt/format.h>
 #include <poll.h>

@@ -173,7 +173,7 @@ def other_arguments():
 def headers():
     return checked("headers", _extensions(
         "broker/core/message/*", "broker/core/delivery/*", "broker/sqs/wire/message_form.cc",
-        "broker/transfer/*/hops.cc", "broker/transfer/shovel/*", "broker/drain/*"),
+        "broker/links/*/hops.cc", "broker/links/shovel/*", "broker/links/drain/*"),
         "CC", "x-death", "x-delay", "x-received-from")
 
 
@@ -190,7 +190,7 @@ def stomp_headers():
 @functools.cache
 def header_fields():
     """Returns the keys inside the tables of headers such as x-death."""
-    text = source("broker/core/message/death_headers.cc", "broker/transfer/*/hops.cc")
+    text = source("broker/core/message/death_headers.cc", "broker/links/*/hops.cc")
     return checked("fields of headers", words(text), "routing-keys", "count")
 
 
@@ -207,7 +207,7 @@ def parameter_names():
 @functools.cache
 def link_keys(folder):
     """Returns the keys of a shovel or an upstream, each with its kind or its words."""
-    text = source(f"broker/transfer/{folder}/*.cc", "broker/transfer/links/parameter_reader.cc")
+    text = source(f"broker/links/{folder}/*.cc", "broker/links/runtime/parameter_reader.cc")
     keys = {}
     kinds = field_kinds(text)
     pattern = (r"(?:reader\.\w+|\bchoice|\bnumber|\bspelling)\((prefix \+ |(?:spelling\()?reader, "

@@ -1,6 +1,6 @@
 // Reads the input as a link's URI, as a shovel's parameter and as another node's statuses.
-#include "broker/transfer/links/link_status.h"
-#include "broker/transfer/shovel/shovel_settings.h"
+#include "broker/links/runtime/link_status.h"
+#include "broker/links/shovel/shovel_settings.h"
 #include "protocol/base/assert.h"
 #include "tests/fuzz/pieces.h"
 

@@ -24,7 +24,7 @@ LAYERS = {
     "broker/management": "json views api controllers",
     "broker/net": "io tls accept lanes peer",
     "broker/sqs": "wire auth queues .",
-    "broker/transfer": "amqp links shovel federation .",
+    "broker/links": "transfer drain runtime shovel federation .",
 }
 FOLDER_FILES_MAX = 44
 

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "broker/app/control/control_verb.h"
-#include "broker/transfer/links/link_supervisor.h"
+#include "broker/links/runtime/link_supervisor.h"
 
 namespace lvt::broker {
 

@@ -1,9 +1,9 @@
 // KitService connects a node of a test broker to its kit.
 #include "broker/app/services/service_list.h"
 #include "broker/app/services/sqs_server.h"
+#include "broker/links/runtime/link_supervisor.h"
 #include "broker/testkit/kit.h"
 #include "broker/testkit/kit_state.h"
-#include "broker/transfer/links/link_supervisor.h"
 
 namespace lvt::broker {
 namespace {

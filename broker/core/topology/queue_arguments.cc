@@ -305,7 +305,7 @@ constexpr QueueArgument kQueueArguments[] = {
      .policy = {.value = kText, .what = "alternate exchange name"},
      .effect = &Exchange::alternate,
      .is_name = true},
-    // The core ignores these three keys. broker/transfer starts federation links for them.
+    // The core ignores these three keys. broker/links starts federation links for them.
     {.name = "federation-upstream",
      .policy = {.value = kText, .what = "federation upstream name", .is_new = true},
      .effect = kNoEffect},

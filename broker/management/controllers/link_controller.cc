@@ -1,11 +1,11 @@
 // The endpoints /shovels and /federation-links report and restart the links of the whole cluster.
 #include "broker/core/definitions/link_records.h"
 #include "broker/core/topology/topology.h"
+#include "broker/links/runtime/link_supervisor.h"
 #include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/json/link_parameters.h"
 #include "broker/management/views/link_rows.h"
-#include "broker/transfer/links/link_supervisor.h"
 
 #include <algorithm>
 

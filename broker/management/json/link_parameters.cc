@@ -6,8 +6,8 @@
 #include "broker/core/core.h"
 #include "broker/core/definitions/link_records.h"
 #include "broker/core/topology/topology.h"
-#include "broker/transfer/link_kinds.h"
-#include "broker/transfer/links/link_access.h"
+#include "broker/links/link_kinds.h"
+#include "broker/links/runtime/link_access.h"
 
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>

@@ -1,7 +1,7 @@
 // Shows shovels and federation links with RabbitMQ's fields, for the HTTP API and for ctl.
 #pragma once
 
-#include "broker/transfer/links/link_status.h"
+#include "broker/links/runtime/link_status.h"
 
 #include <boost/json/object.hpp>
 

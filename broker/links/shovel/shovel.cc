@@ -1,0 +1,420 @@
+#include "broker/links/shovel/shovel.h"
+
+#include "broker/core/api/nested_json.h"
+#include "broker/core/core.h"
+#include "broker/core/definitions/link_records.h"
+#include "broker/core/topology/topology.h"
+#include "broker/links/runtime/bridge.h"
+#include "broker/links/runtime/link_access.h"
+#include "broker/links/runtime/parking.h"
+#include "broker/links/shovel/exclusive_queue.h"
+#include "broker/links/shovel/own_queues.h"
+#include "broker/links/shovel/shovel_properties.h"
+#include "broker/links/shovel/shovel_settings.h"
+#include "broker/links/shovel/stream_filter.h"
+#include "broker/links/shovel/stream_source.h"
+#include "broker/links/transfer/carried_message.h"
+#include "protocol/base/text.h"
+#include "storage/crc32c.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace lvt::broker {
+
+namespace {
+
+constexpr Milliseconds kRebindDelayMin{1000};
+constexpr Milliseconds kRebindDelayMax{5000};
+
+/// Returns the fields of both ends under their names in the status.
+LinkDetails shovel_details(const ShovelSettings& settings) {
+    LinkDetails details;
+    for (const ShovelEnd* const end : {&settings.source, &settings.destination}) {
+        const std::string prefix = end == &settings.source ? "src_" : "dest_";
+        details[prefix + "protocol"] = end->protocol;
+        if (!end->uris.empty()) details[prefix + "uri"] = end->uris.front().shown;
+        if (end->queue) details[prefix + "queue"] = *end->queue;
+        if (end->exchange) details[prefix + "exchange"] = *end->exchange;
+        if (end->exchange_key) details[prefix + "exchange_key"] = *end->exchange_key;
+    }
+    return details;
+}
+
+/// Returns 0 if this broker has no such stream.
+std::int64_t local_stream_uid(const Topology& topology, ByteView vhost_name, ByteView name) {
+    const VirtualHost* const vhost = topology.find_vhost(vhost_name);
+    const QueueEntry* const entry = vhost ? vhost->find_queue(name) : nullptr;
+    return entry && entry->is_stream ? static_cast<std::int64_t>(entry->uid.value()) : 0;
+}
+
+class Shovel final : public Link {
+public:
+    /// Unless it `remembers_queues`, the shovel binds an exclusive queue to its src-exchange.
+    Shovel(LinkContext& context, ShovelSettings settings, Bytes cluster_name, bool remembers_queues)
+        : context_(context),
+          settings_(std::move(settings)),
+          cluster_name_(std::move(cluster_name)),
+          remembers_queues_(remembers_queues),
+          details_(context.status.details),
+          consumer_arguments_(settings_.consumer_arguments),
+          own_queues_(
+              context, settings_.source, settings_.own_queue, rebind_delay(), source_failure()),
+          exclusive_queue_(settings_.source, own_queues_, source_failure()) {
+        if (ends_at_last_offset()) filter_ = StreamFilter::take_from(consumer_arguments_);
+        parking_.emplace(
+            context,
+            bridge_options(),
+            settings_.parking_reader,
+            std::bind_front(&Shovel::rewrite, this));
+        bridge_.emplace(context, bridge_options());
+        if (settings_.delete_after && !context.progress.transfer.remaining)
+            transfer().set_remaining(*settings_.delete_after);
+    }
+
+    void refresh() override {
+        bridge_->refresh();
+        own_queues_.refresh(transfer().has_consumer());
+        if (is_exclusive_ && remembers_queues_ && exclusive_queue_.hand_over() &&
+            transfer().held() == 0)
+            bridge_->fail_source("the shovel changes to a durable queue", true);
+        parking_->refresh();
+        LinkDetails& shown = context_.status.details = details_;
+        if (settings_.source.exchange && !context_.progress.queues.empty())
+            shown["own_queue"] = context_.progress.queues.front().name;
+        const std::string parked = parking_->warning();
+        shown["warning"] = parked.empty() ? own_queues_.warning() : parked;
+    }
+
+    void update(const LinkPlan& plan) override {
+        remembers_queues_ = std::any_cast<bool>(plan.live);
+        own_queues_.refresh(transfer().has_consumer());
+    }
+
+    void retire(const std::function<void()>& done) override {
+        forget_source();
+        parking_.reset();
+        bridge_.reset();
+        own_queues_.delete_all(connection_name(), done);
+    }
+
+private:
+    using Declared = std::function<void(const amqp::QueueDeclareOk&)>;
+    using Step = std::function<void()>;
+
+    Transfer& transfer() { return bridge_->transfer(); }
+    Bytes connection_name() const { return "Shovel " + context_.status.id.name; }
+    OwnQueues::Failed source_failure() {
+        return [this](const std::string& error, bool at_once) {
+            bridge_->fail_source(error, at_once);
+        };
+    }
+    Milliseconds rebind_delay() const {
+        return std::clamp(settings_.reconnect_delay, kRebindDelayMin, kRebindDelayMax);
+    }
+    bool ends_at_last_offset() const {
+        const auto start = settings_.consumer_arguments.find(kOffsetKey);
+        return settings_.delete_after_queue_length && start && start->string() != "next";
+    }
+
+    BridgeOptions bridge_options() {
+        BridgeOptions options;
+        options.name = connection_name();
+        options.source_uris = settings_.source.uris;
+        options.destination_uris = settings_.destination.uris;
+        options.reconnect_delay = settings_.reconnect_delay;
+        options.connects_early = settings_.source.exchange && remembers_queues_;
+        options.transfer.ack_mode = settings_.ack_mode;
+        options.transfer.prefetch = settings_.prefetch;
+        options.transfer.mandatory = settings_.undeliverable != Undeliverable::drop;
+        options.transfer.may_be_stream = settings_.source.queue.has_value();
+        options.transfer.remembers_start = settings_.source.queue.has_value();
+        options.transfer.rewrite = [this](CarriedMessage& message) {
+            if (filter_ && !filter_->matches(message)) return false;
+            rewrite(message);
+            return true;
+        };
+        options.destination_queue = settings_.destination.queue.value_or("");
+        options.prepare_source = std::bind_front(&Shovel::prepare_source, this);
+        options.prepare_destination = std::bind_front(&Shovel::prepare_destination, this);
+        options.on_source_lost = [this] { forget_source(); };
+        options.parks_unroutable = !settings_.destination.queue;
+        options.keeps_exchanges = !settings_.destination.queue && !settings_.destination.exchange;
+        if (settings_.undeliverable != Undeliverable::keep &&
+            settings_.ack_mode == AckMode::on_confirm)
+            options.park = [this](auto&&... arguments) { parking_->park(arguments...); };
+        return options;
+    }
+
+    /// An existing queue is used whatever its arguments are, so the first attempt is passive.
+    void declare(AmqpEndpoint& endpoint, const ShovelEnd& end, bool passive, const Declared& done) {
+        amqp::QueueDeclare method;
+        method.queue = end.queue.value_or("");
+        method.passive = passive;
+        method.durable = true;
+        if (!passive) method.arguments = end.queue_arguments;
+        const auto on_reply =
+            [this, &endpoint, &end, passive, done](const AmqpEndpoint::Reply& reply) {
+                const bool is_source = &end == &settings_.source;
+                if (reply.has_value() && is_source && !passive) rewind("was deleted");
+                if (reply.has_value()) return done(std::get<amqp::QueueDeclareOk>(*reply));
+                if (passive && reply.error().code == 404 && !end.predeclared)
+                    return declare(endpoint, end, false, done);
+                if (is_source) return bridge_->fail_source(reply.error().text);
+                bridge_->fail_destination(reply.error().text);
+            };
+        endpoint.call(kSetupChannel, method, on_reply);
+    }
+
+    void forget_source() {
+        reader_.reset();
+        own_queues_.forget_source();
+        exclusive_queue_.forget_source();
+    }
+
+    void prepare_source(
+        AmqpEndpoint& source, const LinkUri& uri, const std::function<void(Subscription)>& ready) {
+        details_["src_uri"] = uri.shown;
+        added_headers_ = forward_headers();
+        const ShovelEnd& end = settings_.source;
+        // The transfer keeps what it has from an exclusive queue only while its source is one.
+        is_exclusive_ =
+            !end.queue && (!remembers_queues_ || (is_exclusive_ && transfer().held() > 0));
+        const Declared consume = [this, &end, ready](const amqp::QueueDeclareOk& queue) {
+            if (settings_.delete_after_queue_length && !transfer().progress().remaining)
+                transfer().set_remaining(queue.message_count);
+            ready(
+                {.queue = queue.queue,
+                 .consumer_tag = consumer_tag(),
+                 .arguments = consumer_arguments_,
+                 .is_exclusive = is_exclusive_,
+                 .may_be_auto_delete = end.queue.has_value()});
+        };
+        if (is_exclusive_) return exclusive_queue_.prepare(source, uri, consume);
+        if (!end.queue) return own_queues_.prepare(source, uri, consume);
+        const Declared check = [this, &source, &uri, consume](const amqp::QueueDeclareOk& queue) {
+            check_stream(source, uri, [consume, queue] { consume(queue); });
+        };
+        own_queues_.prepare(source, uri, [this, &source, &end, check](const auto&) {
+            declare(source, end, true, check);
+        });
+    }
+
+    /// A stream remembers offsets by consumer tag, so such a consumer needs a tag of its own.
+    Bytes consumer_tag() const {
+        if (!settings_.consumer_name.empty() ||
+            !settings_.consumer_arguments.find("x-stream-automatic-offset-tracking"))
+            return settings_.consumer_name;
+        const LinkId& id = context_.status.id;
+        const ShovelEnd& to = settings_.destination;
+        const Bytes identity = fmt::format(
+            "{}\n{}\n{}\n{}\n{}\n{}\n{}",
+            cluster_name_,
+            id.vhost,
+            id.name,
+            to.uris.front().shown,
+            to.queue.value_or(""),
+            to.exchange.value_or(""),
+            to.exchange_key.value_or(""));
+        const Bytes name = percent_encoded(id.name).substr(0, 200);
+        return fmt::format("shovel-{}-{:08x}", name, storage::crc32c(0, identity));
+    }
+
+    void rewind(ByteView cause) {
+        if (transfer().progress().offset > 0)
+            context_.warn(fmt::format(
+                "the stream '{}' {}; the shovel continues with its oldest message, and may repeat "
+                "messages",
+                settings_.source.queue.value_or(""),
+                cause));
+        transfer().rewind();
+    }
+
+    /// Makes sure that the offset belongs to the stream that has this name now. Does nothing at a
+    /// remote queue.
+    void check_stream(AmqpEndpoint& source, const LinkUri& uri, const Step& done) {
+        const Bytes name = settings_.source.queue.value_or("");
+        const auto failed = [this, done](const EndpointError& error) {
+            if (error.code != 406 || error.text.find(kOffsetKey) == std::string::npos)
+                return bridge_->fail_source(error.text);
+            transfer().forget_stream();
+            done();
+        };
+        reader_ =
+            std::make_shared<StreamSource>(context_.endpoints, source, kSetupChannel, name, failed);
+        const auto on_uid = [this, alive = std::weak_ptr(reader_), done](std::int64_t uid) {
+            if (alive.expired()) return;
+            const std::int64_t old = std::exchange(context_.progress.stream_uid, uid);
+            if (old != 0 && uid != 0 && old != uid) rewind("was replaced");
+            if (old == 0 && uid != 0) transfer().doubt_queue();
+            check_mark([this, done] { find_end(done); });
+        };
+        if (!uri.local) return on_uid(0);
+        context_.ask_core([on_uid, name, vhost = uri.url.virtual_host](const Core& core) {
+            return std::bind_front(on_uid, local_stream_uid(core.topology(), vhost, name));
+        });
+    }
+
+    /// Version 0.3.0 stored an offset without a mark, so only the stream's length can be checked.
+    void check_mark(const Step& done) {
+        const TransferProgress& progress = transfer().progress();
+        if (progress.offset.value_or(0) == 0) return done();
+        const std::optional<StreamMark> mark = progress.mark;
+        const std::int64_t offset = mark ? mark->offset : progress.offset.value_or(0) - 1;
+        reader_->find(offset, [this, mark, offset, done](std::optional<StreamMark> found) {
+            if (!found || (mark && found != mark))
+                rewind(fmt::format(
+                    "lacks the message that was read at offset {}, so it was replaced, restored "
+                    "or cut by its retention",
+                    offset));
+            done();
+        });
+    }
+
+    /// With queue-length, a stream is copied up to its present last message.
+    void find_end(const Step& done) {
+        if (!ends_at_last_offset() || transfer().progress().remaining) return done();
+        reader_->find_last([this, done](std::optional<StreamMark> last) {
+            last ? transfer().set_last_offset(last->offset) : transfer().set_remaining(0);
+            done();
+        });
+    }
+
+    void prepare_destination(
+        AmqpEndpoint& destination, const LinkUri& uri, const std::function<void()>& ready) {
+        details_["dest_uri"] = uri.shown;
+        added_headers_ = forward_headers();
+        if (!settings_.destination.queue) return ready();
+        declare(destination, settings_.destination, true, [ready](const auto&) { ready(); });
+    }
+
+    amqp::Table forward_headers() const {
+        amqp::Table headers;
+        if (!settings_.forward_headers) return headers;
+        const LinkStatus& status = context_.status;
+        const bool is_local = settings_.destination.protocol == "local";
+        amqp::Table entry;
+        entry.add_string(is_local ? ShortView("x-opt-shovelled-by") : "shovelled-by", cluster_name_)
+            .add_string(is_local ? ShortView("x-opt-shovel-type") : "shovel-type", "dynamic")
+            .add_string(is_local ? ShortView("x-opt-shovel-name") : "shovel-name", status.id.name);
+        if (is_local) return entry;
+        entry.add_string("shovel-vhost", status.id.vhost);
+        for (const auto& [field, value] : details_) {
+            Bytes name = field;
+            std::ranges::replace(name, '_', '-');
+            if (!name.ends_with("protocol")) entry.add_string(ShortView::asserted(name), value);
+        }
+        Bytes elements;
+        amqp::append_value(elements, {'F', entry.bytes()});
+        return headers.add_value("x-shovelled", {'A', elements});
+    }
+
+    void rewrite(CarriedMessage& message) const {
+        const ShovelEnd& to = settings_.destination;
+        if (to.queue || to.exchange)
+            message.original_exchange = std::exchange(message.exchange, to.exchange.value_or(""));
+        if (const auto& key = to.queue ? to.queue : to.exchange_key)
+            message.original_routing_key = std::exchange(message.routing_key, *key);
+        const bool adds_headers = settings_.forward_headers || settings_.timestamp_header;
+        if (!adds_headers && settings_.publish_properties.empty()) return;
+        const Bytes& original = message.original_properties.emplace(std::move(message.properties));
+        amqp::PropertiesBuilder properties{amqp::Properties(original)};
+        overwrite_properties(properties, settings_.publish_properties);
+        message.properties = properties.build();
+        if (!adds_headers) return;
+        amqp::Table added = added_headers_;
+        if (settings_.timestamp_header)
+            added.add_long(
+                "x-shovelled-timestamp", context_.endpoints.clock.now().wall.count() / 1000);
+        const amqp::Properties old(message.properties);
+        const amqp::TableView headers(old.headers().value_or(""));
+        message.properties =
+            amqp::PropertiesBuilder(old).set_headers(merge_headers(headers, added)).build();
+    }
+
+    LinkContext& context_;
+    const ShovelSettings settings_;
+    const Bytes cluster_name_;
+    bool remembers_queues_;
+    /// The present source, or the last one, is `exclusive_queue_`.
+    bool is_exclusive_ = false;
+    /// These describe the two ends, for the status and the forward headers.
+    LinkDetails details_;
+    amqp::Table added_headers_;
+    /// These lack the filter if the shovel applies it.
+    amqp::Table consumer_arguments_;
+    std::optional<StreamFilter> filter_;
+    OwnQueues own_queues_;
+    ExclusiveQueue exclusive_queue_;
+    /// It exists from prepare_source() until the source is lost.
+    std::shared_ptr<StreamSource> reader_;
+    // These two are empty once the shovel retires.
+    std::optional<Parking> parking_;
+    std::optional<Bridge> bridge_;
+};
+
+/// The count of remaining messages stays valid when credentials, the destination or the prefetch change.
+Bytes shovel_source(const ShovelSettings& settings) {
+    const ShovelEnd& source = settings.source;
+    return fmt::format(
+        "{} {} {} {}",
+        source.uris.empty() ? "" : source.uris.front().shown,
+        source.queue.value_or(""),
+        settings.delete_after ? std::to_string(*settings.delete_after)
+                              : std::to_string(-int{settings.delete_after_queue_length}),
+        percent_encoded(settings.consumer_arguments.bytes()));
+}
+
+/// The URI is no part of this, because the shovel checks the stream itself (see check_stream).
+Bytes shovel_stream(const ShovelSettings& settings) {
+    const auto start = settings.consumer_arguments.find(kOffsetKey).value_or(amqp::FieldValue{});
+    const Bytes from = start.string() == "next" ? Bytes() : percent_encoded(start.raw);
+    return fmt::format("{} {}", settings.source.queue.value_or(""), from);
+}
+
+}  // namespace
+
+void plan_shovels(const LinkPlanning& planning, std::vector<LinkPlan>& plans) {
+    const auto add = [&](const VhostParameter& parameter, const Bytes& value) {
+        ShovelSettings settings = read_shovel_settings(
+            parse_nested_json(value), parameter.name, planning.features.shovels_predeclared);
+        LinkPlan& plan = plans.emplace_back();
+        plan.id = {parameter.component, parameter.vhost, parameter.name};
+        plan.settings = value;
+        plan.source = shovel_source(settings);
+        plan.stream = shovel_stream(settings);
+        plan.is_finite = settings.delete_after || settings.delete_after_queue_length;
+        plan.parameters = {parameter};
+        plan.fault = settings.check.fault + settings.check.unsupported;
+        for (ShovelEnd* const end : {&settings.source, &settings.destination})
+            prepare_uris(planning, plan.parameters, end->uris, plan);
+        // The shovel's queue keeps its binding, so the broker would not check the tag again.
+        if (settings.source.exchange == kEventExchange && plan.fault.empty())
+            plan.fault = refusal_of_events(planning, settings.source.uris);
+        LinkUri& reader = settings.parking_reader;
+        reader.local = reader.has_vhost = true;
+        reader.url.virtual_host = parameter.vhost;
+        reader.shown = "amqp://";
+        prepare_uris(planning, plan.parameters, {&reader, 1}, plan);
+        settings.own_queue = own_queue_name(planning.identity, plan.id, settings.source);
+        plan.details = shovel_details(settings);
+        // A node of version 0.3.0 would forget the name of the shovel's queue.
+        const bool remembers = planning.topology.supports(FeatureLevel::v0_4);
+        plan.live = remembers;
+        plan.start = [settings = std::move(settings), cluster = planning.cluster_name, remembers](
+                         LinkContext& context, const LinkPlan&) {
+            return std::make_unique<Shovel>(context, settings, cluster, remembers);
+        };
+    };
+    for_each_parameter(planning.topology, kShovelComponent, add);
+}
+
+ParameterCheck check_shovel(const VhostParameter& parameter, const boost::json::value& value) {
+    ShovelSettings settings = read_shovel_settings(value, parameter.name, false);
+    settings.check.reads_events = settings.source.exchange == kEventExchange &&
+                                  std::ranges::any_of(settings.source.uris, &LinkUri::is_direct);
+    return std::move(settings.check);
+}
+
+}  // namespace lvt::broker
