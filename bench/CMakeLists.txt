@@ -16,7 +16,7 @@ leveret_micro_bench(micro/move_in_bench.cc LIBRARIES leveret_core)
 leveret_micro_bench(micro/protocol_bench.cc LIBRARIES leveret_protocol)
 leveret_micro_bench(micro/raft_bench.cc LIBRARIES leveret_raft)
 leveret_micro_bench(micro/scaling_bench.cc LIBRARIES leveret_core)
-leveret_micro_bench(micro/session_bench.cc LIBRARIES leveret_session)
+leveret_micro_bench(micro/session_bench.cc LIBRARIES leveret_amqp)
 leveret_micro_bench(micro/storage_bench.cc LIBRARIES leveret_storage)
 
 # ZeroMQ and SQLite are only what this benchmark compares with, so the others build without them.
@@ -29,4 +29,4 @@ if(ZMQ_LIBRARY AND SQLite3_FOUND)
 endif()
 
 add_executable(floor floor.cc)
-target_link_libraries(floor PRIVATE leveret_session leveret_warnings)
+target_link_libraries(floor PRIVATE leveret_amqp leveret_warnings)

@@ -1,5 +1,5 @@
 // What a connection costs between socket and core: publishes in, deliveries and acks.
-#include "broker/session/connection.h"
+#include "broker/amqp/connection.h"
 #include "protocol/amqp/method_frame.h"
 
 #include <benchmark/benchmark.h>

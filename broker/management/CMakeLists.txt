@@ -56,7 +56,7 @@ leveret_library(leveret_management COLD CORE_HEADERS
         controllers/vhost_controller.cc
         api/oauth_login.cc
         api/web_page.cc
-    LIBRARIES leveret_definitions leveret_config leveret_local leveret_metrics leveret_http)
+    LIBRARIES leveret_definitions leveret_config leveret_session leveret_metrics leveret_http)
 target_compile_definitions(leveret_management PRIVATE LEVERET_VERSION="${PROJECT_VERSION}")
 leveret_optional(leveret_management LINKS "link_controller|link_rows")
 leveret_optional(leveret_management HTTP_API "^controllers/|^api/(access|gzip|management_api|web_page)")

@@ -41,4 +41,4 @@ leveret_library(leveret_sqs CORE_HEADERS
         queues/queue_notes.cc
         wire/api_error.cc
         wire/query_json.cc
-    LIBRARIES leveret_local leveret_auth leveret_http Boost::json OpenSSL::Crypto)
+    LIBRARIES leveret_session leveret_auth leveret_http Boost::json OpenSSL::Crypto)

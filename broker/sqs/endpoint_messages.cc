@@ -1,7 +1,7 @@
 // The endpoint's actions on messages: send, receive, delete and change visibility.
 #include "broker/core/topology/delay_placement.h"
 #include "broker/core/topology/virtual_host.h"
-#include "broker/local/amqp_call.h"
+#include "broker/session/amqp_call.h"
 #include "broker/sqs/endpoint.h"
 #include "broker/sqs/wire/digest.h"
 #include "broker/sqs/wire/message_answers.h"

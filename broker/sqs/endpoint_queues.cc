@@ -1,7 +1,7 @@
 // The endpoint's actions that create, list, change and delete queues.
 #include "broker/core/topology/topology_errors.h"
 #include "broker/core/topology/virtual_host.h"
-#include "broker/local/amqp_call.h"
+#include "broker/session/amqp_call.h"
 #include "broker/sqs/auth/access_policy.h"
 #include "broker/sqs/endpoint.h"
 #include "broker/sqs/wire/message_form.h"

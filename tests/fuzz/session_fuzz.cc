@@ -1,6 +1,6 @@
 // A whole connection that is logged in and then says anything: pieces change nothing of what it tells the core and the client,
 // what it sends is well-formed, and it always comes to its end.
-#include "broker/session/connection.h"
+#include "broker/amqp/connection.h"
 #include "protocol/base/assert.h"
 #include "tests/fuzz/pieces.h"
 

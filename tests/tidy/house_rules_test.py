@@ -32,8 +32,8 @@ class HouseRules(unittest.TestCase):
     def test_folders_look_left_only(self):
         self.assert_breach("storage must not include broker/core/queue/queue.h", {
             "storage/a.h": '#pragma once\n#include "broker/core/queue/queue.h"\n'})
-        self.assert_breach("broker/core must not include broker/session/channel.h", {
-            "broker/core/a.h": '#pragma once\n#include "broker/session/channel.h"\n'})
+        self.assert_breach("broker/core must not include broker/amqp/channel.h", {
+            "broker/core/a.h": '#pragma once\n#include "broker/amqp/channel.h"\n'})
         self.assert_breach("broker/include must not include protocol/base/bytes.h", {
             "broker/include/leveret/a.h": '#pragma once\n#include "protocol/base/bytes.h"\n'})
 

@@ -1,9 +1,9 @@
 #include "broker/app/node/client_ports.h"
 
+#include "broker/amqp/connection.h"
 #include "broker/config/host/descriptor_shares.h"
 #include "broker/config/host/machine.h"
 #include "broker/management/json/global_parameters.h"
-#include "broker/session/connection.h"
 
 #include <algorithm>
 #include <atomic>

@@ -5,7 +5,7 @@
 
 #include "broker/core/message/message_lease.h"
 #include "broker/core/queue/queue_entry.h"
-#include "broker/local/core_session.h"
+#include "broker/session/core_session.h"
 #include "broker/sqs/queues/lapsed_leases.h"
 #include "broker/sqs/queues/leadership.h"
 #include "broker/sqs/queues/lease_book.h"

@@ -1,7 +1,7 @@
 // Publisher sends messages to the core, and reports when they are durable.
 #pragma once
 
-#include "broker/local/core_session.h"
+#include "broker/session/core_session.h"
 
 #include <deque>
 #include <functional>

@@ -6,7 +6,7 @@ add_library(leveret_sim_broker STATIC
     support/sim_cluster.cc
     support/sim_login.cc
     support/stream_work.cc)
-target_link_libraries(leveret_sim_broker PUBLIC leveret_transport leveret_core leveret_session leveret_storage_testing GTest::gtest leveret_warnings)
+target_link_libraries(leveret_sim_broker PUBLIC leveret_transport leveret_core leveret_amqp leveret_storage_testing GTest::gtest leveret_warnings)
 target_precompile_headers(leveret_sim_broker REUSE_FROM leveret_common_headers)
 leveret_optimise_less(leveret_sim_broker)
 

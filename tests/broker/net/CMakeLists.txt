@@ -18,6 +18,6 @@ leveret_test(leveret_net_test
         tls/tls_context_test.cc
         tls/tls_pair.cc
         tls/tls_stream_test.cc
-    LIBRARIES leveret_net
+    LIBRARIES leveret_net leveret_amqp
     LABELS concurrent)
 leveret_test(leveret_proxy_test SOURCES accept/proxy_header_test.cc LIBRARIES leveret_proxy)

@@ -1,8 +1,8 @@
 #include "broker/app/services/service.h"
 
+#include "broker/amqp/connection.h"
 #include "broker/app/embedding.h"
 #include "broker/config/load/load_config.h"
-#include "broker/session/connection.h"
 
 #include <gtest/gtest.h>
 

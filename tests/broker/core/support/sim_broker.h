@@ -2,10 +2,10 @@
 // which mailbox delivers next, so a run is replayed by its seed.
 #pragma once
 
+#include "broker/amqp/connection.h"
 #include "broker/auth/authenticator.h"
 #include "broker/core/core.h"
 #include "broker/core/queue/page_codec.h"
-#include "broker/session/connection.h"
 #include "protocol/amqp/command_assembler.h"
 #include "storage/memory_store.h"
 

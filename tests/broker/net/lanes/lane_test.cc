@@ -1,10 +1,10 @@
 // A lane drives a protocol that it does not know, beside AMQP, against a real core.
 #include "broker/net/lanes/lane.h"
 
+#include "broker/amqp/connection.h"
 #include "broker/core/context/session_state.h"
 #include "broker/net/accept/handshake_thread.h"
 #include "broker/net/accept/listener.h"
-#include "broker/session/connection.h"
 #include "tests/broker/auth/late_backend.h"
 #include "tests/broker/net/client_socket.h"
 #include "tests/broker/net/lanes/line_session.h"

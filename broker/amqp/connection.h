@@ -1,0 +1,194 @@
+// Connection: one AMQP connection of a client, without its socket. Octets in -> commands to the core; effects of the core ->
+// octets out. It owns no clock: time comes in.
+//
+//   header -> starting -> authenticating -> tuning -> awaiting_open -> opening -> running -> closing_... -> lingering -> ended
+#pragma once
+
+#include "broker/amqp/channel_table.h"
+#include "broker/amqp/heartbeat.h"
+#include "broker/amqp/session_context.h"
+#include "broker/amqp/wake_ups.h"
+#include "broker/session/protocol_session.h"
+#include "protocol/amqp/frame_decoder.h"
+
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+namespace lvt::broker {
+
+/// This is the SessionFactory of AMQP listeners.
+std::unique_ptr<ProtocolSession> make_amqp_session(SessionParts parts);
+
+class Connection final : public ProtocolSession {
+public:
+    /// It appends to the commands and never reads what others put there but the last entry.
+    explicit Connection(SessionParts parts);
+
+    SessionId id() const { return session_.id; }
+    /// Octets for the socket, as far as they lie together. Valid until the next call that is not const.
+    ByteView output() const { return session_.output.view(); }
+    const ConnectionStats& stats() const { return *session_.stats; }
+    bool running() const { return state_ == State::running; }
+
+    BodySpace body_space() override;
+    void on_bytes(ByteView input, Time now) override;
+    /// Also applies the deliveries to the same consumer that follow the first effect.
+    [[nodiscard]] std::size_t on_effects(std::span<LaneEffect> effects, Time now) override;
+    void end_of_turn(Time now) override;
+    void on_timer(Time now) override;
+    void on_socket_closed(Time now) override;
+    const OutputBuffer& output_buffer() const override { return session_.output; }
+    bool has_more_output() const override {
+        return !session_.pending.empty() || !confirming_channels_.empty();
+    }
+    void consume_output(std::size_t size, Time now) override;
+    bool wants_read() override;
+    bool done() const override;
+    bool is_lingering() const override { return state_ == State::lingering; }
+    std::optional<Milliseconds> next_deadline() const override;
+    void close_with(ChannelId channel, const amqp::AmqpError& error) override;
+    void cancel_consumer(ChannelId channel, const Bytes& tag) override;
+    bool skip_delivery(const Deliver& delivery) override;
+    bool is_closing_by_client() const override { return state_ == State::closing_by_client; }
+    bool has_partial_input() const override;
+
+    /// Delivery tags are given to at most about this much that waits for the socket (a delivery without a tag can be taken back).
+    static constexpr std::size_t kOutputAheadBytes = 256 * 1024;
+    /// Of answers that the client does not read, before it is not read either.
+    static constexpr std::size_t kUnreadAnswersMax = 8 * 1024 * 1024;
+
+private:
+    enum class State : std::uint8_t {
+        header,          // awaits the protocol header
+        starting,        // awaits connection.start-ok
+        authenticating,  // awaits LoginDecided
+        tuning,          // awaits connection.tune-ok
+        awaiting_open,   // awaits connection.open
+        opening,         // awaits VhostOpened
+        running,
+        closing_by_client,  // awaits SessionClosed, answers close-ok then
+        closing_by_broker,  // connection.close is sent, awaits close-ok
+        lingering,  // close-ok is sent; what still comes is not looked at, the client closes its socket
+        delayed,  // says nothing for a while, then ends
+        ended,
+    };
+    /// What the core knows of this session.
+    enum class InCore : std::uint8_t { nothing, session, closing };
+
+    // connection.cc: octets and frames.
+    void take(ByteView input);
+    /// A whole publish or ack at the front of the input. False where the common way must look at it.
+    bool take_fast(ByteView& input);
+    bool take_fast_publishes(ByteView& input);
+    bool take_fast_ack(ByteView& input);
+    void take_header(ByteView& input);
+    void on_frame(const amqp::Frame& frame);
+    void on_channel_frame(const amqp::Frame& frame);
+    void on_unopened_channel_frame(const amqp::Frame& frame);
+    void second_open();
+    void open_channel(std::uint16_t number);
+    void on_running_method(amqp::Method&& method);
+    void on_closing_method(const amqp::Method& method);
+    void on_channel_error(Channel& channel, const amqp::AmqpError& error);
+    /// While the core decides, what the client pipelines is kept.
+    bool holding() const { return state_ == State::authenticating || state_ == State::opening; }
+    void resume();
+
+    // connection.cc: ends.
+    void fail(const amqp::AmqpError& error);
+    /// Sends connection.close, even if the client has sent its own.
+    void close_by_broker(const amqp::AmqpError& error);
+    void close_by_client();
+    void close_in_core();
+    void linger();
+    void end();
+    void end_after(Milliseconds delay);
+
+    // connection_handshake.cc
+    void on_handshake_frame(const amqp::Frame& frame);
+    void on_handshake_method(amqp::Method&& method);
+    void on_start_ok(amqp::ConnectionStartOk&& method);
+    void on_tune_ok(const amqp::ConnectionTuneOk& method);
+    void on_open(amqp::ConnectionOpen&& method);
+    void on_update_secret(amqp::ConnectionUpdateSecret&& method);
+    void apply(const LoginDecided& decided);
+    void apply_renewal(const LoginDecided& decided);
+    void apply(const VhostOpened& opened);
+    void refuse_handshake(const amqp::AmqpError& error);
+    void refuse_login(ByteView reason);
+
+    // connection_effects.cc
+    std::size_t take_deliveries(std::span<LaneEffect> effects);
+    void apply(const GotMessage& got);
+    void apply(const ReturnMessage& returned);
+    void apply(const Confirm& confirm);
+    void apply(const Reply& reply);
+    void apply(const ChannelFailed& failed);
+    void apply(const ChannelClosed& closed);
+    void apply(const ConsumerCancelled& cancelled);
+    void apply(const SessionFailed& failed);
+    void apply(const SessionClosed& closed);
+    void apply(const LimitChannels& limit);
+    void apply(const Throttle& throttle);
+    void apply(const Blocked& blocked);
+    Channel* hearing_channel(ChannelId id) const;
+    void flush_confirms();
+    void encode_pending();
+    void count_answers(std::size_t size_before);
+    void count_received(std::size_t bytes);
+    void count_sent(std::size_t bytes);
+    void note_pending_output();
+    bool has_unacked() const;
+
+    void send(const amqp::Method& method) { session_.send(0, method); }
+    void send_close_ok() { session_.send(0, amqp::ConnectionCloseOk{}); }
+    /// One line that names the peer; control characters of what clients said are replaced.
+    void log(LogLevel level, ByteView text);
+
+    SessionContext session_;
+    LogSink& log_;
+    PeerInfo peer_;
+    Milliseconds now_;
+    State state_ = State::header;
+    InCore in_core_ = InCore::nothing;
+    bool socket_gone_ = false;
+    bool throttled_ = false;
+    bool told_blocked_ = false;
+    /// See Principal::is_renewable.
+    bool is_renewable_ = false;
+    /// A connection.update-secret awaits LoginDecided.
+    bool is_renewing_ = false;
+
+    amqp::ProtocolHeaderDecoder header_decoder_;
+    amqp::FrameDecoder decoder_;
+    /// The decoder waits for the rest of a frame.
+    bool mid_frame_ = false;
+    /// What came while the core was deciding.
+    Bytes held_;
+    /// Of the state: the end of the handshake, of a delay, of the wait for close-ok.
+    std::optional<Milliseconds> deadline_;
+    Heartbeat heartbeat_;
+    WakeUps wake_ups_;
+    /// The output began with a heartbeat and nothing else.
+    bool heartbeat_queued_ = false;
+
+    // Kept from the handshake.
+    amqp::Table client_properties_;
+    Bytes mechanism_;
+    std::uint16_t channel_max_ = 0;
+    std::uint16_t heartbeat_s_ = 0;
+    /// That the client sent and that await their close-ok.
+    std::uint32_t closes_ = 0;
+
+    ChannelTable channels_;
+    /// Numbers of channels with confirms to send.
+    std::vector<std::uint16_t> confirming_channels_;
+    /// Received since connection.close was sent.
+    std::uint64_t unheard_bytes_ = 0;
+    /// Answers encoded since the output was last short.
+    std::size_t unread_answers_ = 0;
+};
+
+}  // namespace lvt::broker

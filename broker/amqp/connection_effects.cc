@@ -1,0 +1,181 @@
+// Connection: what the core decided becomes frames.
+#include "broker/amqp/connection.h"
+
+#include <fmt/format.h>
+
+#include <tuple>
+#include <type_traits>
+#include <utility>
+
+namespace lvt::broker {
+
+std::size_t Connection::on_effects(std::span<LaneEffect> effects, Time now) {
+    now_ = now.monotonic;
+    LaneEffect& first = effects.front();
+    if (std::holds_alternative<Deliver>(first)) return take_deliveries(effects);
+    if (state_ >= State::delayed && !std::holds_alternative<SessionClosed>(first)) return 1;
+    const std::size_t size_before = session_.output.size();
+    std::visit(
+        [&]<class Effect>(const Effect& one) {
+            if constexpr (!std::is_same_v<Effect, Deliver>) apply(one);
+        },
+        first);
+    count_answers(size_before);
+    return 1;
+}
+
+/// Deliveries are bounded by the core's window; answers by the client's own reading.
+void Connection::count_answers(std::size_t size_before) {
+    const std::size_t size = session_.output.size();
+    if (size > kOutputAheadBytes && size > size_before) unread_answers_ += size - size_before;
+}
+
+Channel* Connection::hearing_channel(ChannelId id) const {
+    Channel* const channel = channels_.find(id.value());
+    return channel && channel->hears_core() ? channel : nullptr;
+}
+
+[[gnu::flatten, gnu::noinline]] std::size_t Connection::take_deliveries(
+    std::span<LaneEffect> effects) {
+    PendingDeliveries& pending = session_.pending;
+    const Deliver& first = std::get<Deliver>(effects.front());
+    const auto address = std::tuple(first.session, first.channel, first.slot);
+    Channel* const channel = hearing_channel(first.channel);
+    // After connection.close the core requeues such deliveries as if they had never been sent.
+    const bool is_taken_back = state_ != State::running && !first.no_ack;
+    const bool is_wanted = channel && !is_taken_back && channel->wants(first);
+    std::size_t count = 0;
+    for (; count < effects.size(); ++count) {
+        auto* const deliver = std::get_if<Deliver>(&effects[count]);
+        if (!deliver || std::tuple(deliver->session, deliver->channel, deliver->slot) != address)
+            break;
+        if (is_wanted && (!pending.empty() || session_.output.size() >= kOutputAheadBytes)) {
+            pending.push(std::move(*deliver));
+            continue;
+        }
+        if (is_wanted) channel->encode(*deliver);
+        pending.count_taken(*deliver);
+    }
+    return count;
+}
+
+void Connection::encode_pending() {
+    PendingDeliveries& pending = session_.pending;
+    while (!pending.empty() && session_.output.size() < kOutputAheadBytes) {
+        const Deliver deliver = pending.pop();
+        Channel* const channel = hearing_channel(deliver.channel);
+        if (channel && channel->wants(deliver)) channel->encode(deliver);
+        pending.count_taken(deliver);
+    }
+}
+
+void Connection::close_with(ChannelId id, const amqp::AmqpError& error) {
+    if (id == ChannelId(0)) return fail(error);
+    if (Channel* const channel = channels_.find(id.value())) channel->fail(error, false);
+}
+
+void Connection::cancel_consumer(ChannelId id, const Bytes& tag) {
+    Channel* const channel = running() ? channels_.find(id.value()) : nullptr;
+    if (channel && channel->state() == Channel::State::open) channel->cancel_by_broker(tag);
+}
+
+bool Connection::skip_delivery(const Deliver& delivery) {
+    Channel* const channel = running() ? hearing_channel(delivery.channel) : nullptr;
+    if (!channel || !channel->wants(delivery) || !channel->skip(delivery)) return false;
+    session_.pending.count_taken(delivery);
+    return true;
+}
+
+bool Connection::has_partial_input() const {
+    bool partial = mid_frame_;
+    channels_.for_each([&](const Channel& channel) { partial = partial || channel.in_content(); });
+    return partial && running();
+}
+
+void Connection::apply(const GotMessage& got) {
+    if (Channel* const channel = hearing_channel(got.channel)) channel->on_got_message(got);
+}
+
+void Connection::apply(const ReturnMessage& returned) {
+    Channel* const channel = hearing_channel(returned.channel);
+    if (!channel) return;
+    // What was decided before it is told before it.
+    channel->flush_confirms();
+    channel->on_return(returned);
+}
+
+void Connection::apply(const Confirm& confirm) {
+    Channel* const channel = hearing_channel(confirm.channel);
+    if (!channel) return;
+    if (!channel->has_confirms()) confirming_channels_.push_back(confirm.channel.value());
+    channel->on_confirm(confirm);
+}
+
+void Connection::flush_confirms() {
+    for (const std::uint16_t number : confirming_channels_)
+        if (Channel* const channel = channels_.find(number)) channel->flush_confirms();
+    confirming_channels_.clear();
+}
+
+void Connection::apply(const Reply& reply) {
+    if (reply.channel == ChannelId(0)) {
+        if (state_ == State::running) send(*reply.method);
+        return;
+    }
+    if (Channel* const channel = hearing_channel(reply.channel)) channel->on_reply(*reply.method);
+}
+
+void Connection::apply(const ChannelFailed& failed) {
+    Channel* const channel = hearing_channel(failed.channel);
+    if (!channel) return;
+    log(LogLevel::debug,
+        fmt::format("channel {} closed: {}", failed.channel.value(), failed.error->reply_text()));
+    channel->fail(*failed.error, true);
+}
+
+void Connection::apply(const ChannelClosed& closed) {
+    Channel* const channel = channels_.find(closed.channel.value());
+    if (!channel) return;
+    channel->on_closed_in_core();
+    if (channel->forgettable()) channels_.forget(closed.channel.value());
+}
+
+void Connection::apply(const ConsumerCancelled& cancelled) {
+    if (Channel* const channel = hearing_channel(cancelled.channel))
+        channel->on_consumer_cancelled(cancelled.slot);
+}
+
+void Connection::apply(const SessionFailed& failed) {
+    fail(*failed.error);
+    resume();
+}
+
+void Connection::apply(const SessionClosed& closed) {
+    in_core_ = InCore::nothing;
+    if (state_ != State::closing_by_client) return;
+    if (closed.denial) {
+        close_by_broker({amqp::ReplyCode::connection_forced, closed.denial, 0, 0, true});
+        return channels_.clear();
+    }
+    flush_confirms();
+    for (; closes_ > 0; --closes_) send_close_ok();
+    linger();
+}
+
+void Connection::apply(const LimitChannels& limit) { session_.channels_limited = limit.on; }
+
+void Connection::apply(const Throttle& throttle) { throttled_ = throttle.on; }
+
+void Connection::apply(const Blocked& blocked) {
+    if (!session_.capabilities.connection_blocked || state_ != State::running) return;
+    if (!blocked.reason.empty()) {
+        amqp::ConnectionBlocked method;
+        method.reason = blocked.reason;
+        send(method);
+        told_blocked_ = true;
+    } else if (std::exchange(told_blocked_, false)) {
+        send(amqp::ConnectionUnblocked{});
+    }
+}
+
+}  // namespace lvt::broker
