@@ -107,7 +107,7 @@ function(leveret_cold target)
     leveret_optimise_less(${target})
     leveret_group(${target} 56)
     if(CMAKE_CXX_FLAGS MATCHES "-fsanitize=" AND NOT LEVERET_FUZZ
-            AND NOT CMAKE_CURRENT_SOURCE_DIR MATCHES "/(core|node|raft|storage)$")
+            AND NOT CMAKE_CURRENT_SOURCE_DIR MATCHES "/(core|cluster/node|raft|storage)$")
         target_compile_options(${target} PRIVATE -O0)
         # A compiler rejects a header that was precompiled with optimisation.
         set_target_properties(${target} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)

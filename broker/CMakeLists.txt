@@ -1,5 +1,5 @@
 # Left to right: each folder includes itself and what stands before it.
-set(folders core session amqp metrics net auth config http amqp_client links client management sqs testkit ctl)
+set(folders core session amqp metrics net auth config http amqp_client links client management sqs testkit ctl node)
 if(LEVERET_PROGRAM)
     list(APPEND folders bench)
 endif()

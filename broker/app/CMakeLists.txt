@@ -19,11 +19,8 @@ add_library(leveret_app STATIC
     cluster/cluster_node_operate.cc
     cluster/cluster_server.cc
     cluster/cluster_streams.cc
-    node/client_ports.cc
-    node/condition_timer.cc
     control/control_thread.cc
     control/control_verb.cc
-    node/data_directory.cc
     embedding.cc
     testing/api_checks.cc
     testing/api_relay.cc
@@ -35,24 +32,15 @@ add_library(leveret_app STATIC
     testing/test_server.cc
     testing/test_settings.cc
     cluster/discovery_thread.cc
-    node/startup_definitions.cc
-    node/unreplicated_messages.cc
     cluster/member_replacement.cc
     cluster/peer_facts.cc
     cluster/repair_process.cc
     cluster/repair_rules.cc
     cluster/replica_guard.cc
     control/damage_control.cc
-    node/queue_rescue.cc
-    node/space_relief.cc
-    node/storage_watch.cc
-    node/set_aside.cc
     control/diagnostic_control.cc
     control/link_control.cc
     control/list_control.cc
-    node/node_memory.cc
-    node/node_parts.cc
-    node/node_reset.cc
     control/operate_control.cc
     control/parameter_control.cc
     control/message_control.cc
@@ -60,8 +48,6 @@ add_library(leveret_app STATIC
     control/replica_control.cc
     control/replica_requests.cc
     control/stream_control.cc
-    node/durable_storage.cc
-    node/resource_watch.cc
     cluster/shard_founding.cc
     cluster/shard_handover.cc
     cluster/skew_watch.cc
@@ -69,10 +55,6 @@ add_library(leveret_app STATIC
     cluster/version_gate.cc
     cluster/stop_check.cc
     control/recovery_control.cc
-    node/backup_staging.cc
-    node/cluster_recovery.cc
-    node/store_salvage.cc
-    node/standalone.cc
     services/kit_service.cc
     services/link_service.cc
     services/login_service.cc

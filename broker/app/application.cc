@@ -1,11 +1,11 @@
 #include "broker/app/application.h"
 
 #include "broker/amqp/connection.h"
-#include "broker/app/node/data_directory.h"
-#include "broker/app/node/set_aside.h"
-#include "broker/app/node/space_relief.h"
 #include "broker/app/services/service_list.h"
 #include "broker/config/host/data_dir.h"
+#include "broker/node/data_directory.h"
+#include "broker/node/set_aside.h"
+#include "broker/node/space_relief.h"
 
 #include <fcntl.h>
 

@@ -2,11 +2,11 @@
 // when the wait began: all definitions, and the entries of the shards that this node is a member of.
 #pragma once
 
-#include "broker/app/node/condition_timer.h"
 #include "broker/core/core.h"
 #include "broker/core/replication/log_salvage.h"
 #include "broker/management/views/members.h"
 #include "broker/net/lanes/core_thread.h"
+#include "broker/node/condition_timer.h"
 
 #include <functional>
 #include <memory>

@@ -1,9 +1,9 @@
 #include "broker/app/cluster/cluster_member.h"
 
-#include "broker/app/node/set_aside.h"
-#include "broker/app/node/standalone.h"
 #include "broker/config/host/data_dir.h"
 #include "broker/core/topology/topology.h"
+#include "broker/node/set_aside.h"
+#include "broker/node/standalone.h"
 #include "cluster/node/peer.h"
 
 #include <algorithm>

@@ -10,8 +10,8 @@
 #include "broker/app/cluster/replica_guard.h"
 #include "broker/app/cluster/shard_founding.h"
 #include "broker/app/cluster/skew_watch.h"
-#include "broker/app/node/node_parts.h"
 #include "broker/management/views/members.h"
+#include "broker/node/node_parts.h"
 
 #include <atomic>
 #include <map>

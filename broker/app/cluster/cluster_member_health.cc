@@ -1,9 +1,9 @@
 // How a member handles a disk that hangs, damaged data, and clocks that differ between members.
 #include "broker/app/cluster/cluster_member.h"
-#include "broker/app/node/set_aside.h"
 #include "broker/core/context/message_clock.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/views/quorum_critical.h"
+#include "broker/node/set_aside.h"
 
 #include <algorithm>
 #include <chrono>

@@ -1,8 +1,8 @@
 // Keeps two processes from acting as one member, which copies of a data directory make possible.
 #include "broker/app/cluster/cluster_node.h"
 #include "broker/app/cluster/version_gate.h"
-#include "broker/app/node/set_aside.h"
 #include "broker/net/io/socket_address.h"
+#include "broker/node/set_aside.h"
 
 #include <algorithm>
 

@@ -1,9 +1,9 @@
 #include "broker/app/cluster/member_replacement.h"
 
-#include "broker/app/node/queue_rescue.h"
 #include "broker/config/host/machine.h"
 #include "broker/core/record/queue_record.h"
 #include "broker/core/topology/topology.h"
+#include "broker/node/queue_rescue.h"
 #include "storage/named_thread.h"
 
 #include <algorithm>

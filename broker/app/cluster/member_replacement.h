@@ -4,9 +4,9 @@
 
 #include "broker/app/cluster/cluster_server.h"
 #include "broker/app/cluster/repair_process.h"
-#include "broker/app/node/set_aside.h"
 #include "broker/core/core.h"
 #include "broker/net/lanes/core_thread.h"
+#include "broker/node/set_aside.h"
 
 #include <atomic>
 #include <functional>

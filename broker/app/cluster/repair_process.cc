@@ -1,8 +1,8 @@
 #include "broker/app/cluster/repair_process.h"
 
 #include "broker/app/cluster/repair_rules.h"
-#include "broker/app/node/unreplicated_messages.h"
 #include "broker/core/topology/topology.h"
+#include "broker/node/unreplicated_messages.h"
 #include "cluster/node/lineage.h"
 #include "cluster/node/peer.h"
 

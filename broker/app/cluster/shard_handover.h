@@ -2,9 +2,9 @@
 // runs on the core's thread.
 #pragma once
 
-#include "broker/app/node/condition_timer.h"
 #include "broker/core/core.h"
 #include "broker/net/lanes/core_thread.h"
+#include "broker/node/condition_timer.h"
 
 #include <functional>
 #include <vector>

@@ -2,10 +2,10 @@
 // replicas how far they are, because a replica that is online may still be catching up.
 #pragma once
 
-#include "broker/app/node/condition_timer.h"
 #include "broker/core/core.h"
 #include "broker/management/api/node_facts.h"
 #include "broker/management/views/members.h"
+#include "broker/node/condition_timer.h"
 
 #include <boost/json/array.hpp>
 

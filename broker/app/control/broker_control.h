@@ -4,7 +4,6 @@
 #include "broker/app/cluster/cluster_server.h"
 #include "broker/app/control/control_thread.h"
 #include "broker/app/control/control_verb.h"
-#include "broker/app/node/resource_watch.h"
 #include "broker/config/config.h"
 #include "broker/core/core.h"
 #include "broker/management/api/node_facts.h"
@@ -14,6 +13,7 @@
 #include "broker/net/accept/listener.h"
 #include "broker/net/lanes/core_thread.h"
 #include "broker/net/tls/tls_context.h"
+#include "broker/node/resource_watch.h"
 #include "protocol/base/owned_fd.h"
 #include "protocol/base/result.h"
 

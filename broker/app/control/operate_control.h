@@ -2,8 +2,8 @@
 #pragma once
 
 #include "broker/app/control/control_verb.h"
-#include "broker/app/node/resource_watch.h"
 #include "broker/management/views/pid_names.h"
+#include "broker/node/resource_watch.h"
 
 #include <functional>
 #include <vector>

@@ -1,9 +1,9 @@
 // The verbs of `rabbitmq-queues` that inspect replicated queues or move their leaders.
 #include "broker/app/control/verb_groups.h"
-#include "broker/app/node/condition_timer.h"
 #include "broker/core/api/nested_json.h"
 #include "broker/management/json/peeked_message.h"
 #include "broker/management/views/leader_balance.h"
+#include "broker/node/condition_timer.h"
 
 #include <fmt/format.h>
 

@@ -1,11 +1,11 @@
 // The verbs behind `leveret ctl recover_cluster`.
 #include "broker/app/control/verb_groups.h"
-#include "broker/app/node/backup_staging.h"
-#include "broker/app/node/cluster_recovery.h"
-#include "broker/app/node/condition_timer.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/views/quorum_critical.h"
+#include "broker/node/backup_staging.h"
+#include "broker/node/cluster_recovery.h"
+#include "broker/node/condition_timer.h"
 #include "cluster/node/peer.h"
 #include "storage/named_thread.h"
 

@@ -1,10 +1,10 @@
 // The verbs of `rabbitmq-queues` that add and remove replicas. A change applies to a whole shard,
 // with all of its queues.
 #include "broker/app/control/verb_groups.h"
-#include "broker/app/node/condition_timer.h"
 #include "broker/core/api/metadata_command.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/views/leader_balance.h"
+#include "broker/node/condition_timer.h"
 
 #include <fmt/format.h>
 

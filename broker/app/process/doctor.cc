@@ -2,7 +2,6 @@
 
 #include "broker/amqp_client/server_greeting.h"
 #include "broker/app/cluster/cluster_server.h"
-#include "broker/app/node/data_directory.h"
 #include "broker/config/host/data_dir.h"
 #include "broker/config/host/machine.h"
 #include "broker/config/keys/optional_parts.h"
@@ -10,6 +9,7 @@
 #include "broker/ctl/control_client.h"
 #include "broker/net/accept/listener.h"
 #include "broker/net/io/event_loop.h"
+#include "broker/node/data_directory.h"
 #include "storage/posix_fs.h"
 
 #include <sys/stat.h>

@@ -4,9 +4,9 @@
 
 #include "broker/app/cluster/cluster_member.h"
 #include "broker/app/control/broker_control.h"
-#include "broker/app/node/client_ports.h"
 #include "broker/management/api/management_api.h"
 #include "broker/metrics/exposition.h"
+#include "broker/node/client_ports.h"
 
 namespace lvt::broker {
 

@@ -2,9 +2,9 @@
 
 #include "broker/app/application.h"
 #include "broker/app/embedding.h"
-#include "broker/app/node/node_memory.h"
 #include "broker/app/testing/reserved_port.h"
 #include "broker/core/topology/topology.h"
+#include "broker/node/node_memory.h"
 #include "broker/testkit/kit.h"
 #include "broker/testkit/kit_state.h"
 #include "leveret/client.h"

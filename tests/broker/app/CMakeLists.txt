@@ -6,8 +6,6 @@ leveret_test(leveret_app_test
     SOURCES
         broker_test.cc
         cluster/discovery_thread_test.cc
-        node/node_reset_test.cc
-        node/resource_watch_test.cc
         services/service_test.cc
         test_broker_test.cc
     LIBRARIES leveret_app leveret_net leveret_bench leveret_config leveret_discovery

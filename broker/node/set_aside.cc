@@ -1,4 +1,4 @@
-#include "broker/app/node/set_aside.h"
+#include "broker/node/set_aside.h"
 
 #include "cluster/node/lineage.h"
 #include "cluster/node/state_file.h"

@@ -1,4 +1,4 @@
-#include "broker/app/node/startup_definitions.h"
+#include "broker/node/startup_definitions.h"
 
 #include "broker/auth/password_hash.h"
 #include "broker/config/host/text_file.h"

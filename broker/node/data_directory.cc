@@ -1,4 +1,4 @@
-#include "broker/app/node/data_directory.h"
+#include "broker/node/data_directory.h"
 
 #include "broker/config/host/data_dir.h"
 #include "broker/config/host/port_owner.h"

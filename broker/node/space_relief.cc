@@ -1,4 +1,4 @@
-#include "broker/app/node/space_relief.h"
+#include "broker/node/space_relief.h"
 
 #include "broker/core/topology/topology.h"
 

@@ -1,4 +1,4 @@
-#include "broker/app/node/condition_timer.h"
+#include "broker/node/condition_timer.h"
 
 #include <utility>
 

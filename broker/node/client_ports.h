@@ -2,11 +2,11 @@
 // TLS handshakes and lanes. All protocols that run on lanes share it.
 #pragma once
 
-#include "broker/app/node/filtered_log.h"
-#include "broker/app/node/node_parts.h"
 #include "broker/net/accept/handshake_thread.h"
 #include "broker/net/accept/listener.h"
 #include "broker/net/lanes/lane.h"
+#include "broker/node/filtered_log.h"
+#include "broker/node/node_parts.h"
 #include "broker/session/body_budget.h"
 
 #include <functional>

@@ -1,6 +1,6 @@
-#include "broker/app/node/backup_staging.h"
+#include "broker/node/backup_staging.h"
 
-#include "broker/app/node/store_salvage.h"
+#include "broker/node/store_salvage.h"
 #include "storage/end_mark.h"
 #include "storage/owned_entries.h"
 #include "storage/posix_fs.h"

@@ -1,4 +1,4 @@
-#include "broker/app/node/storage_watch.h"
+#include "broker/node/storage_watch.h"
 
 #include "broker/core/queue/queue.h"
 #include "broker/core/topology/topology.h"

@@ -1,4 +1,4 @@
-#include "broker/app/node/resource_watch.h"
+#include "broker/node/resource_watch.h"
 
 #include "broker/config/host/machine.h"
 

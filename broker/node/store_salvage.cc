@@ -1,7 +1,7 @@
-#include "broker/app/node/store_salvage.h"
+#include "broker/node/store_salvage.h"
 
-#include "broker/app/node/durable_storage.h"
 #include "broker/config/host/data_dir.h"
+#include "broker/node/durable_storage.h"
 #include "cluster/raft/log_record.h"
 #include "storage/posix_fs.h"
 #include "storage/store_copy.h"

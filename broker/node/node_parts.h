@@ -1,12 +1,12 @@
 // NodeParts has what every node consists of: its options, clocks, core and store.
 #pragma once
 
-#include "broker/app/node/application_options.h"
-#include "broker/app/node/resource_watch.h"
-#include "broker/app/node/storage_watch.h"
 #include "broker/auth/password_rule.h"
 #include "broker/config/budgets.h"
 #include "broker/net/lanes/core_thread.h"
+#include "broker/node/application_options.h"
+#include "broker/node/resource_watch.h"
+#include "broker/node/storage_watch.h"
 #include "protocol/base/random.h"
 
 #include <forward_list>

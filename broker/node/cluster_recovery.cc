@@ -1,7 +1,7 @@
-#include "broker/app/node/cluster_recovery.h"
+#include "broker/node/cluster_recovery.h"
 
-#include "broker/app/node/backup_staging.h"
-#include "broker/app/node/store_salvage.h"
+#include "broker/node/backup_staging.h"
+#include "broker/node/store_salvage.h"
 #include "cluster/node/state_file.h"
 #include "storage/durable_file.h"
 #include "storage/owned_entries.h"

@@ -1,4 +1,4 @@
-#include "broker/app/node/durable_storage.h"
+#include "broker/node/durable_storage.h"
 
 #include "storage/posix_fs.h"
 #include "storage/rocks_store.h"

@@ -1,4 +1,4 @@
-#include "broker/app/node/node_memory.h"
+#include "broker/node/node_memory.h"
 
 #include "storage/memory_store.h"
 

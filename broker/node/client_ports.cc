@@ -1,4 +1,4 @@
-#include "broker/app/node/client_ports.h"
+#include "broker/node/client_ports.h"
 
 #include "broker/amqp/connection.h"
 #include "broker/config/host/descriptor_shares.h"

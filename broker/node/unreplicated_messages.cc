@@ -1,7 +1,7 @@
-#include "broker/app/node/unreplicated_messages.h"
+#include "broker/node/unreplicated_messages.h"
 
-#include "broker/app/node/set_aside.h"
 #include "broker/core/topology/topology.h"
+#include "broker/node/set_aside.h"
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-#include "broker/app/node/node_reset.h"
+#include "broker/node/node_reset.h"
 
 #include "broker/config/host/data_dir.h"
 #include "storage/owned_entries.h"
