@@ -1,5 +1,5 @@
 # Left to right: each folder includes itself and what stands before it.
-set(folders core session amqp metrics net auth config http amqp_client links client management sqs testkit ctl node)
+set(folders core session amqp metrics net auth config http amqp_client links client management sqs testkit ctl node member)
 if(LEVERET_PROGRAM)
     list(APPEND folders bench)
 endif()

@@ -7,18 +7,7 @@ add_library(leveret_app STATIC
     control/backup_control.cc
     broker.cc
     control/broker_control.cc
-    cluster/catch_up_barrier.cc
-    cluster/cluster_clock.cc
-    cluster/cluster_listing.cc
-    cluster/cluster_member.cc
-    cluster/cluster_member_health.cc
     control/cluster_control.cc
-    cluster/cluster_node.cc
-    cluster/cluster_node_group.cc
-    cluster/cluster_node_identity.cc
-    cluster/cluster_node_operate.cc
-    cluster/cluster_server.cc
-    cluster/cluster_streams.cc
     control/control_thread.cc
     control/control_verb.cc
     embedding.cc
@@ -31,12 +20,6 @@ add_library(leveret_app STATIC
     testing/test_nodes.cc
     testing/test_server.cc
     testing/test_settings.cc
-    cluster/discovery_thread.cc
-    cluster/member_replacement.cc
-    cluster/peer_facts.cc
-    cluster/repair_process.cc
-    cluster/repair_rules.cc
-    cluster/replica_guard.cc
     control/damage_control.cc
     control/diagnostic_control.cc
     control/link_control.cc
@@ -48,12 +31,6 @@ add_library(leveret_app STATIC
     control/replica_control.cc
     control/replica_requests.cc
     control/stream_control.cc
-    cluster/shard_founding.cc
-    cluster/shard_handover.cc
-    cluster/skew_watch.cc
-    cluster/failure_response.cc
-    cluster/version_gate.cc
-    cluster/stop_check.cc
     control/recovery_control.cc
     services/kit_service.cc
     services/link_service.cc

@@ -1,4 +1,4 @@
-foreach(folder core session amqp metrics net auth logins config http management sqs mqtt amqp_client client links/drain ctl bench node app)
+foreach(folder core session amqp metrics net auth logins config http management sqs mqtt amqp_client client links/drain ctl bench node member app)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
         add_subdirectory(${folder})
     endif()

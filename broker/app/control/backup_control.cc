@@ -1,9 +1,9 @@
 // The verb backup.
-#include "broker/app/cluster/catch_up_barrier.h"
 #include "broker/app/control/verb_groups.h"
 #include "broker/config/host/data_dir.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/json/json_values.h"
+#include "broker/member/catch_up_barrier.h"
 #include "broker/node/data_directory.h"
 #include "broker/node/store_salvage.h"
 #include "storage/owned_entries.h"

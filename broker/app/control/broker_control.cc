@@ -1,13 +1,13 @@
 #include "broker/app/control/broker_control.h"
 
-#include "broker/app/cluster/cluster_listing.h"
-#include "broker/app/cluster/stop_check.h"
 #include "broker/app/control/operate_control.h"
 #include "broker/app/control/verb_groups.h"
 #include "broker/ctl/control_server.h"
 #include "broker/management/json/global_parameters.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/views/quorum_critical.h"
+#include "broker/member/cluster_listing.h"
+#include "broker/member/stop_check.h"
 #include "broker/net/io/event_loop.h"
 
 #include <boost/json.hpp>

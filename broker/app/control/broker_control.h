@@ -1,7 +1,6 @@
 // BrokerControl: what `leveret ctl` asks, answered from the core. Lives on the core's thread.
 #pragma once
 
-#include "broker/app/cluster/cluster_server.h"
 #include "broker/app/control/control_thread.h"
 #include "broker/app/control/control_verb.h"
 #include "broker/config/config.h"
@@ -10,6 +9,7 @@
 #include "broker/management/views/members.h"
 #include "broker/management/views/pid_names.h"
 #include "broker/management/views/recent_log.h"
+#include "broker/member/cluster_server.h"
 #include "broker/net/accept/listener.h"
 #include "broker/net/lanes/core_thread.h"
 #include "broker/net/tls/tls_context.h"

@@ -1,7 +1,7 @@
 // The verbs that change the members of the cluster, and reset.
-#include "broker/app/cluster/shard_handover.h"
 #include "broker/app/control/verb_groups.h"
 #include "broker/core/topology/topology.h"
+#include "broker/member/shard_handover.h"
 #include "broker/node/node_reset.h"
 #include "broker/node/unreplicated_messages.h"
 #include "cluster/node/peer.h"

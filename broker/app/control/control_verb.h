@@ -2,11 +2,11 @@
 // node that has verbs of its own adds its rows to ControlHooks::verbs.
 #pragma once
 
-#include "broker/app/cluster/cluster_server.h"
 #include "broker/core/core.h"
 #include "broker/ctl/control_server.h"
 #include "broker/ctl/exit_codes.h"
 #include "broker/management/views/members.h"
+#include "broker/member/cluster_server.h"
 #include "broker/net/lanes/core_thread.h"
 #include "protocol/base/json_fields.h"
 

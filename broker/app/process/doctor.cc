@@ -1,12 +1,12 @@
 #include "broker/app/process/doctor.h"
 
 #include "broker/amqp_client/server_greeting.h"
-#include "broker/app/cluster/cluster_server.h"
 #include "broker/config/host/data_dir.h"
 #include "broker/config/host/machine.h"
 #include "broker/config/keys/optional_parts.h"
 #include "broker/config/values.h"
 #include "broker/ctl/control_client.h"
+#include "broker/member/cluster_server.h"
 #include "broker/net/accept/listener.h"
 #include "broker/net/io/event_loop.h"
 #include "broker/node/data_directory.h"

@@ -1,5 +1,4 @@
 // LinkService runs a node's shovels and federation links.
-#include "broker/app/cluster/peer_facts.h"
 #include "broker/app/control/link_control.h"
 #include "broker/app/services/service_list.h"
 #include "broker/links/link_kinds.h"
@@ -7,6 +6,7 @@
 #include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/global_parameters.h"
 #include "broker/management/views/link_rows.h"
+#include "broker/member/peer_facts.h"
 #include "broker/metrics/link_metrics.h"
 #include "cluster/node/peer.h"
 #include "storage/posix_fs.h"

@@ -1,6 +1,4 @@
 // ManagementServer runs the HTTP API on a thread of its own, between its listeners and the core.
-#include "broker/app/cluster/cluster_listing.h"
-#include "broker/app/cluster/stop_check.h"
 #include "broker/app/control/replica_requests.h"
 #include "broker/app/services/http_service.h"
 #include "broker/app/services/service_list.h"
@@ -8,6 +6,8 @@
 #include "broker/management/api/oauth_login.h"
 #include "broker/management/api/slice_queue.h"
 #include "broker/management/controllers/endpoints.h"
+#include "broker/member/cluster_listing.h"
+#include "broker/member/stop_check.h"
 
 #include <algorithm>
 

@@ -2,9 +2,9 @@
 // docs/internals/extending.md shows how to add one.
 #pragma once
 
-#include "broker/app/cluster/cluster_member.h"
 #include "broker/app/control/broker_control.h"
 #include "broker/management/api/management_api.h"
+#include "broker/member/cluster_member.h"
 #include "broker/metrics/exposition.h"
 #include "broker/node/client_ports.h"
 

@@ -5,31 +5,12 @@ endif()
 leveret_test(leveret_app_test
     SOURCES
         broker_test.cc
-        cluster/discovery_thread_test.cc
         services/service_test.cc
         test_broker_test.cc
     LIBRARIES leveret_app leveret_net leveret_bench leveret_config leveret_discovery
     LABELS concurrent)
 target_compile_definitions(leveret_app_test PRIVATE
     KIT_SCENARIOS="${PROJECT_SOURCE_DIR}/tests/kit/scenarios.json")
-
-leveret_test(replica_guard_test
-    SOURCES
-        cluster/cluster_clock_test.cc
-        cluster/repair_rules_test.cc
-        cluster/replica_guard_test.cc
-    LIBRARIES leveret_app leveret_management leveret_sim_broker
-    SEEDED DamageSimulation.TheClusterLosesNothingAndReturnsToThreeReplicas)
-
-leveret_test(repair_simulation_test
-    SOURCES
-        cluster/repair_node.cc
-        cluster/repair_node_host.cc
-        cluster/repair_node_shards.cc
-        cluster/repair_simulation_test.cc
-        cluster/repair_world.cc
-    LIBRARIES leveret_app leveret_management leveret_cluster_node
-    SEEDED RepairSimulation.NoRepairMakesThingsWorseAndEveryRepairEnds)
 
 add_subdirectory(library)
 
