@@ -11,15 +11,15 @@ add_library(leveret_app STATIC
     control/control_thread.cc
     control/control_verb.cc
     embedding.cc
-    testing/api_checks.cc
-    testing/api_relay.cc
-    testing/reserved_port.cc
-    testing/test_broker.cc
-    testing/test_dispatcher.cc
-    testing/test_files.cc
-    testing/test_nodes.cc
-    testing/test_server.cc
-    testing/test_settings.cc
+    test_broker/api_checks.cc
+    test_broker/api_relay.cc
+    test_broker/reserved_port.cc
+    test_broker/test_broker.cc
+    test_broker/test_dispatcher.cc
+    test_broker/test_files.cc
+    test_broker/test_nodes.cc
+    test_broker/test_server.cc
+    test_broker/test_settings.cc
     control/damage_control.cc
     control/diagnostic_control.cc
     control/link_control.cc
@@ -49,7 +49,7 @@ leveret_optional(leveret_app STOMP "stomp_")
 leveret_optional(leveret_app MQTT "mqtt_")
 leveret_optional(leveret_app LINKS "link_")
 leveret_optional(leveret_app LOGINS "login_service")
-leveret_optional(leveret_app KIT "^testing/|kit_service")
+leveret_optional(leveret_app KIT "^test_broker/|kit_service")
 if(NOT LEVERET_LINKS)
     target_sources(leveret_app PRIVATE services/absent_link_service.cc)
 endif()

@@ -3,7 +3,7 @@
 #include "broker/app/embedding.h"
 #include "broker/app/process/argument_words.h"
 #include "broker/app/process/serve.h"
-#include "broker/app/testing/test_server.h"
+#include "broker/app/test_broker/test_server.h"
 #include "broker/config/host/machine.h"
 
 #include <boost/json/parse.hpp>

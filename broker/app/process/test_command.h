@@ -1,7 +1,7 @@
 // `leveret test` runs a test broker until its parent ends, or for the duration of one command.
 #pragma once
 
-#include "broker/app/testing/test_settings.h"
+#include "broker/app/test_broker/test_settings.h"
 
 #include <string>
 #include <vector>

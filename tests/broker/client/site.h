@@ -1,7 +1,7 @@
 // Site: a broker for the client's scenarios, and the way to it.
 #pragma once
 
-#include "broker/app/testing/reserved_port.h"
+#include "broker/app/test_broker/reserved_port.h"
 #include "leveret/client.h"
 #include "leveret/testing.h"
 #include "tests/broker/net/tls/test_certificates.h"

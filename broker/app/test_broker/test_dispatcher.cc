@@ -1,7 +1,7 @@
-#include "broker/app/testing/test_dispatcher.h"
+#include "broker/app/test_broker/test_dispatcher.h"
 
-#include "broker/app/testing/api_checks.h"
-#include "broker/app/testing/api_relay.h"
+#include "broker/app/test_broker/api_checks.h"
+#include "broker/app/test_broker/api_relay.h"
 #include "broker/testkit/request.h"
 #include "protocol/base/text.h"
 

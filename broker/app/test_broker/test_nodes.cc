@@ -1,8 +1,8 @@
-#include "broker/app/testing/test_nodes.h"
+#include "broker/app/test_broker/test_nodes.h"
 
 #include "broker/app/application.h"
 #include "broker/app/embedding.h"
-#include "broker/app/testing/reserved_port.h"
+#include "broker/app/test_broker/reserved_port.h"
 #include "broker/core/topology/topology.h"
 #include "broker/node/node_memory.h"
 #include "broker/testkit/kit.h"

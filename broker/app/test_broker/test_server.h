@@ -2,9 +2,9 @@
 // Only `leveret test`, leveret::TestBroker and leveret_test_start() create one.
 #pragma once
 
-#include "broker/app/testing/test_dispatcher.h"
-#include "broker/app/testing/test_nodes.h"
-#include "broker/app/testing/test_settings.h"
+#include "broker/app/test_broker/test_dispatcher.h"
+#include "broker/app/test_broker/test_nodes.h"
+#include "broker/app/test_broker/test_settings.h"
 #include "broker/http/message.h"
 #include "protocol/base/log_sink.h"
 

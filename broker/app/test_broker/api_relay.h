@@ -2,7 +2,7 @@
 // API's own limits apply, and a node that goes down just closes the socket.
 #pragma once
 
-#include "broker/app/testing/test_nodes.h"
+#include "broker/app/test_broker/test_nodes.h"
 #include "broker/http/message.h"
 
 #include <optional>

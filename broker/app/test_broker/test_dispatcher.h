@@ -2,7 +2,7 @@
 // server and the C++ and C interfaces all call it.
 #pragma once
 
-#include "broker/app/testing/test_nodes.h"
+#include "broker/app/test_broker/test_nodes.h"
 #include "broker/http/message.h"
 #include "broker/testkit/kit.h"
 

@@ -2,8 +2,8 @@
 // while it is stopped, crashed and started.
 #pragma once
 
-#include "broker/app/testing/test_files.h"
-#include "broker/app/testing/test_settings.h"
+#include "broker/app/test_broker/test_files.h"
+#include "broker/app/test_broker/test_settings.h"
 #include "leveret/broker.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/log_sink.h"

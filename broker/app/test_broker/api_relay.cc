@@ -1,4 +1,4 @@
-#include "broker/app/testing/api_relay.h"
+#include "broker/app/test_broker/api_relay.h"
 
 #include <fmt/format.h>
 #include <sys/socket.h>

@@ -1,4 +1,4 @@
-#include "broker/app/testing/test_settings.h"
+#include "broker/app/test_broker/test_settings.h"
 
 #include "broker/config/load/load_config.h"
 #include "broker/config/load/plugins.h"

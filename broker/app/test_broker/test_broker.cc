@@ -1,7 +1,7 @@
 // Implements leveret/testing.h with calls of the test kit's protocol.
 #include "broker/app/embedding.h"
-#include "broker/app/testing/api_relay.h"
-#include "broker/app/testing/test_server.h"
+#include "broker/app/test_broker/api_relay.h"
+#include "broker/app/test_broker/test_server.h"
 #include "broker/testkit/fault_rules.h"
 #include "leveret/client.h"
 #include "leveret/testing.h"

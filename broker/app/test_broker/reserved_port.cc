@@ -1,4 +1,4 @@
-#include "broker/app/testing/reserved_port.h"
+#include "broker/app/test_broker/reserved_port.h"
 
 #include "broker/net/io/socket_address.h"
 

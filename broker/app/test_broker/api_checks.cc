@@ -1,4 +1,4 @@
-#include "broker/app/testing/api_checks.h"
+#include "broker/app/test_broker/api_checks.h"
 
 #include "broker/config/host/text_file.h"
 #include "broker/management/json/json_file.h"

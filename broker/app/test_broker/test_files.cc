@@ -1,4 +1,4 @@
-#include "broker/app/testing/test_files.h"
+#include "broker/app/test_broker/test_files.h"
 
 #include <fmt/format.h>
 #include <openssl/evp.h>
