@@ -35,3 +35,40 @@ leveret_library(leveret_protocol
         ${generated}/protocol/amqp/method.cc
     LIBRARIES Boost::headers fmt::fmt)
 target_include_directories(leveret_protocol PUBLIC $<BUILD_INTERFACE:${generated}>)
+
+if(LEVERET_MQTT)
+    leveret_library(leveret_mqtt_codec
+        SOURCES
+            mqtt/client_packets.cc
+            mqtt/packet.cc
+            mqtt/properties.cc
+            mqtt/server_packets.cc
+            mqtt/topic.cc
+        LIBRARIES leveret_protocol)
+endif()
+
+if(LEVERET_STOMP)
+    leveret_library(leveret_stomp_codec
+        SOURCES
+            stomp/frame.cc
+            stomp/frame_decoder.cc
+        LIBRARIES leveret_protocol)
+endif()
+
+if(LEVERET_STOMP OR LEVERET_MQTT)
+    leveret_library(leveret_websocket_codec
+        SOURCES
+            websocket/frames.cc
+            websocket/upgrade.cc
+        LIBRARIES leveret_protocol OpenSSL::Crypto)
+endif()
+
+leveret_library(leveret_http_codec
+    SOURCES
+        http/message.cc
+        http/multipart.cc
+        http/path.cc
+    LIBRARIES leveret_protocol)
+if(LEVERET_HTTP_API OR LEVERET_METRICS OR LEVERET_SQS)
+    target_sources(leveret_http_codec PRIVATE http/request_reader.cc http/response_writer.cc)
+endif()

@@ -1,11 +1,11 @@
 # What handlers need of HTTP, and the server.
 leveret_library(leveret_http
-    SOURCES client_socket.cc memory_budget.cc message.cc multipart.cc parted_answer.cc path.cc
-    LIBRARIES leveret_protocol)
+    SOURCES client_socket.cc memory_budget.cc parted_answer.cc
+    LIBRARIES leveret_http_codec)
 
 if(NOT (LEVERET_HTTP_API OR LEVERET_METRICS OR LEVERET_SQS))
     return()
 endif()
 leveret_library(leveret_http_server
-    SOURCES connection.cc connections.cc request_reader.cc response_writer.cc server.cc
+    SOURCES connection.cc connections.cc server.cc
     LIBRARIES leveret_http leveret_net)

@@ -4,11 +4,11 @@
 
 #include "broker/http/client_socket.h"
 #include "broker/http/connections.h"
-#include "broker/http/request_reader.h"
-#include "broker/http/response_writer.h"
 #include "broker/net/io/event_loop.h"
 #include "broker/net/tls/tls_stream.h"
 #include "protocol/base/owned_fd.h"
+#include "protocol/http/request_reader.h"
+#include "protocol/http/response_writer.h"
 
 #include <cstdint>
 #include <functional>

@@ -2,9 +2,9 @@
 // they are evicted, and their deadlines.
 #pragma once
 
-#include "broker/http/message.h"
 #include "broker/http/server_options.h"
 #include "broker/net/io/event_loop.h"
+#include "protocol/http/message.h"
 
 #include <list>
 #include <memory>

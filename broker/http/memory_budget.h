@@ -6,7 +6,7 @@
 // bodies.
 #pragma once
 
-#include "broker/http/message.h"
+#include "protocol/http/message.h"
 
 #include <atomic>
 #include <cstdint>

@@ -2,7 +2,7 @@
 // one. A client that does not read costs the memory of one part.
 #pragma once
 
-#include "broker/http/message.h"
+#include "protocol/http/message.h"
 
 #include <cstddef>
 #include <functional>

@@ -4,10 +4,10 @@
 // longest goes; first those that have never been given what they asked for.
 #pragma once
 
-#include "broker/http/message.h"
 #include "broker/http/server_options.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/owned_fd.h"
+#include "protocol/http/message.h"
 
 #include <memory>
 

@@ -17,9 +17,4 @@ leveret_library(leveret_mqtt
         session/stored_session.cc
         session/subscriptions.cc
         session/will.cc
-        wire/client_packets.cc
-        wire/packet.cc
-        wire/properties.cc
-        wire/server_packets.cc
-        wire/topic.cc
-    LIBRARIES leveret_session OpenSSL::Crypto)
+    LIBRARIES leveret_mqtt_codec leveret_session OpenSSL::Crypto)

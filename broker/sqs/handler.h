@@ -2,11 +2,11 @@
 // endpoint on the core's thread.
 #pragma once
 
-#include "broker/http/message.h"
 #include "broker/sqs/auth/access.h"
 #include "broker/sqs/endpoint.h"
 #include "broker/sqs/random_stock.h"
 #include "broker/sqs/request_tap.h"
+#include "protocol/http/message.h"
 
 #include <functional>
 

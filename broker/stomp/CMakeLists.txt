@@ -2,8 +2,6 @@
 leveret_library(leveret_stomp
     SOURCES
         destination.cc
-        frame.cc
-        frame_decoder.cc
         message_headers.cc
         queue_headers.cc
         receipts.cc
@@ -11,4 +9,4 @@ leveret_library(leveret_stomp
         session_consume.cc
         session_login.cc
         session_publish.cc
-    LIBRARIES leveret_session OpenSSL::Crypto)
+    LIBRARIES leveret_stomp_codec leveret_session OpenSSL::Crypto)

@@ -1,7 +1,7 @@
 // Translates between RabbitMQ's destinations and AMQP's exchanges and routing keys.
 #pragma once
 
-#include "broker/stomp/frame.h"
+#include "broker/stomp/codec.h"
 
 #include <cstdint>
 

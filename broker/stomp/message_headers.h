@@ -1,7 +1,7 @@
 // Translates between the headers of a STOMP message and AMQP's properties, as RabbitMQ does.
 #pragma once
 
-#include "broker/stomp/frame.h"
+#include "broker/stomp/codec.h"
 
 namespace lvt::broker::stomp {
 

@@ -6,8 +6,8 @@
 #include "broker/session/pending_deliveries.h"
 #include "broker/session/protocol_session.h"
 #include "broker/session/tag_map.h"
+#include "broker/stomp/codec.h"
 #include "broker/stomp/destination.h"
-#include "broker/stomp/frame_decoder.h"
 #include "broker/stomp/receipts.h"
 
 #include <map>

@@ -1,5 +1,4 @@
 # WebSocket around any ProtocolSession. STOMP and MQTT use it.
 leveret_library(leveret_websocket
-    SOURCES frames.cc websocket_session.cc
-    COLD_SOURCES upgrade.cc
-    LIBRARIES leveret_session OpenSSL::Crypto)
+    SOURCES websocket_session.cc
+    LIBRARIES leveret_session leveret_websocket_codec)

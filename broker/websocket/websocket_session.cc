@@ -1,13 +1,16 @@
 #include "broker/websocket/websocket_session.h"
 
-#include "broker/websocket/frames.h"
-#include "broker/websocket/upgrade.h"
+#include "protocol/websocket/frames.h"
+#include "protocol/websocket/upgrade.h"
 
 #include <algorithm>
 #include <atomic>
 #include <utility>
 
 namespace lvt::broker::websocket {
+
+using namespace lvt::websocket;
+
 namespace {
 
 /// Browsers send all their cookies for the host with the upgrade.
@@ -195,7 +198,7 @@ private:
         unframed_ = options.message_size ? options.message_size(source.view())
                                          : std::min(source.size(), kFramedBytesMax);
         const bool is_text = options.sends_text && starts_with_text(source, unframed_);
-        append_frame_header(output_, is_text ? Opcode::text : Opcode::binary, unframed_);
+        output_.append(frame_header(is_text ? Opcode::text : Opcode::binary, unframed_));
     }
 
     /// A browser closes the connection if a text message is not UTF-8.
@@ -210,7 +213,7 @@ private:
     }
 
     void append_control(Opcode opcode, ByteView payload) {
-        append_frame_header(output_, opcode, payload.size());
+        output_.append(frame_header(opcode, payload.size()));
         output_.append(payload);
     }
 

@@ -5,7 +5,7 @@
 #pragma once
 
 #include "broker/session/protocol_session.h"
-#include "broker/websocket/websocket_options.h"
+#include "protocol/websocket/websocket_options.h"
 
 #include <functional>
 

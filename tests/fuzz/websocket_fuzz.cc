@@ -1,7 +1,7 @@
 // STOMP over WebSocket gets the input twice: as its upgrade request, and after a valid upgrade.
 // Each message that it sends is one STOMP frame, text is UTF-8, and the session comes to its end.
-#include "broker/websocket/frames.h"
 #include "protocol/base/utf8.h"
+#include "protocol/websocket/frames.h"
 #include "tests/fuzz/stomp_driver.h"
 
 namespace lvt::broker {

@@ -21,3 +21,12 @@ leveret_test(protocol_test
         text_test.cc
         utf8_test.cc
     LIBRARIES leveret_protocol)
+
+leveret_test(http_codec_test
+    SOURCES
+        http/multipart_test.cc
+        http/path_test.cc
+        http/request_reader_test.cc
+        http/response_writer_test.cc
+    LIBRARIES leveret_http_codec
+    LABELS http)

@@ -3,10 +3,10 @@
 #include "broker/app/services/service_list.h"
 #include "broker/config/host/machine.h"
 #include "broker/http/parted_answer.h"
-#include "broker/http/path.h"
 #include "broker/management/api/http_login.h"
 #include "broker/management/json/global_parameters.h"
 #include "broker/metrics/scrape.h"
+#include "protocol/http/path.h"
 
 #include <algorithm>
 #include <atomic>

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "broker/app/services/service.h"
-#include "broker/websocket/websocket_options.h"
+#include "protocol/websocket/websocket_options.h"
 
 namespace lvt::broker {
 

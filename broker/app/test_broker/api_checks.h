@@ -2,8 +2,8 @@
 // does not know, so a mistyped one would let a test pass without the property or the queue argument.
 #pragma once
 
-#include "broker/http/message.h"
 #include "protocol/base/result.h"
+#include "protocol/http/message.h"
 
 #include <filesystem>
 #include <string>

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "broker/app/test_broker/test_nodes.h"
-#include "broker/http/message.h"
+#include "protocol/http/message.h"
 
 #include <optional>
 #include <string_view>

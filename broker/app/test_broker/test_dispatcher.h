@@ -3,8 +3,8 @@
 #pragma once
 
 #include "broker/app/test_broker/test_nodes.h"
-#include "broker/http/message.h"
 #include "broker/testkit/kit.h"
+#include "protocol/http/message.h"
 
 #include <boost/json/object.hpp>
 

@@ -5,8 +5,8 @@
 #include "broker/app/test_broker/test_dispatcher.h"
 #include "broker/app/test_broker/test_nodes.h"
 #include "broker/app/test_broker/test_settings.h"
-#include "broker/http/message.h"
 #include "protocol/base/log_sink.h"
+#include "protocol/http/message.h"
 
 #include <memory>
 

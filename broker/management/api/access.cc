@@ -1,11 +1,11 @@
 // Who may ask what: logins, tags, and pages of other origins.
 #include "broker/core/topology/topology.h"
-#include "broker/http/path.h"
 #include "broker/management/api/decided_rights.h"
 #include "broker/management/api/http_login.h"
 #include "broker/management/api/management_api.h"
 #include "protocol/base/base64.h"
 #include "protocol/base/text.h"
+#include "protocol/http/path.h"
 
 #include <algorithm>
 

@@ -2,10 +2,10 @@
 #pragma once
 
 #include "broker/http/memory_budget.h"
-#include "broker/http/message.h"
 #include "broker/management/api/api.h"
 #include "broker/management/api/shape.h"
 #include "broker/management/json/definitions.h"
+#include "protocol/http/message.h"
 
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>

@@ -1,7 +1,7 @@
 // Compresses responses with gzip for clients that accept it.
 #pragma once
 
-#include "broker/http/message.h"
+#include "protocol/http/message.h"
 
 namespace lvt::broker {
 

@@ -1,10 +1,10 @@
 #include "broker/management/api/http_login.h"
 
 #include "broker/auth/token_text.h"
-#include "broker/http/path.h"
 #include "broker/management/api/call.h"
 #include "protocol/base/log_text.h"
 #include "protocol/base/text.h"
+#include "protocol/http/path.h"
 
 #include <fmt/format.h>
 

@@ -2,8 +2,8 @@
 #pragma once
 
 #include "broker/auth/authenticator.h"
-#include "broker/http/message.h"
 #include "protocol/base/log_sink.h"
+#include "protocol/http/message.h"
 
 #include <functional>
 #include <string_view>

@@ -1,10 +1,10 @@
 #include "broker/management/api/management_api.h"
 
-#include "broker/http/multipart.h"
 #include "broker/management/api/counted_json.h"
 #include "broker/management/api/gzip.h"
 #include "broker/management/api/web_page.h"
 #include "broker/management/json/json_values.h"
+#include "protocol/http/multipart.h"
 
 #include <fmt/format.h>
 

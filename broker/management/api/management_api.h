@@ -2,8 +2,8 @@
 // who it says and may ask that.
 #pragma once
 
-#include "broker/http/path.h"
 #include "broker/management/api/call.h"
+#include "protocol/http/path.h"
 
 #include <map>
 #include <span>

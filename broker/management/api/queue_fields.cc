@@ -1,13 +1,13 @@
 // Fields of queues, exchanges and bindings.
 #include "broker/core/queue/stream_log.h"
 #include "broker/core/topology/virtual_host.h"
-#include "broker/http/path.h"
 #include "broker/management/api/fields.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/json/table_json.h"
 #include "protocol/amqp/properties.h"
 #include "protocol/base/split.h"
 #include "protocol/base/text.h"
+#include "protocol/http/path.h"
 
 #include <algorithm>
 #include <array>

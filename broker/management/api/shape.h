@@ -2,8 +2,8 @@
 #pragma once
 
 #include "broker/auth/regex.h"
-#include "broker/http/path.h"
 #include "protocol/base/result.h"
+#include "protocol/http/path.h"
 
 #include <boost/json/object.hpp>
 #include <boost/json/value.hpp>

@@ -1,7 +1,7 @@
 // Serves the web page on the HTTP API's port. Its files, from broker/web/page, are in the binary.
 #pragma once
 
-#include "broker/http/message.h"
+#include "protocol/http/message.h"
 
 #include <optional>
 #include <span>

@@ -1,9 +1,9 @@
 // /bindings, and those of one queue or exchange.
 #include "broker/core/topology/topology.h"
-#include "broker/http/path.h"
 #include "broker/management/api/row_answer.h"
 #include "broker/management/controllers/endpoints.h"
 #include "protocol/base/text.h"
+#include "protocol/http/path.h"
 
 namespace lvt::broker {
 

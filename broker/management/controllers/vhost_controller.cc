@@ -1,7 +1,6 @@
 // /vhosts, /vhost-limits, /aliveness-test.
 #include "broker/core/definitions/vhost_protection.h"
 #include "broker/core/topology/topology.h"
-#include "broker/http/path.h"
 #include "broker/management/api/fields.h"
 #include "broker/management/api/node_facts.h"
 #include "broker/management/controllers/endpoints.h"
@@ -11,6 +10,7 @@
 #include "broker/management/views/api_stats.h"
 #include "broker/management/views/totals.h"
 #include "broker/management/views/unavailable_queues.h"
+#include "protocol/http/path.h"
 
 #include <fmt/format.h>
 

@@ -2,8 +2,8 @@
 #pragma once
 
 #include "broker/core/core.h"
-#include "broker/http/path.h"
 #include "broker/metrics/stats_json.h"
+#include "protocol/http/path.h"
 
 #include <boost/json/object.hpp>
 

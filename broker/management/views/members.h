@@ -4,8 +4,8 @@
 
 #include "broker/auth/principal.h"
 #include "broker/core/queue/queue.h"
-#include "broker/http/message.h"
 #include "cluster/raft/types.h"
+#include "protocol/http/message.h"
 
 #include <boost/json/object.hpp>
 

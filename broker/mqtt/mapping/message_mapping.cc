@@ -1,7 +1,7 @@
 #include "broker/mqtt/mapping/message_mapping.h"
 
+#include "broker/mqtt/codec.h"
 #include "broker/mqtt/mapping/names.h"
-#include "broker/mqtt/wire/topic.h"
 #include "protocol/amqp/properties.h"
 
 #include <fmt/format.h>

@@ -4,7 +4,7 @@
 
 #include "broker/config/mqtt_config.h"
 #include "broker/core/message/message.h"
-#include "broker/mqtt/wire/client_packets.h"
+#include "broker/mqtt/codec.h"
 
 namespace lvt::broker::mqtt {
 

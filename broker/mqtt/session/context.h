@@ -2,8 +2,8 @@
 #pragma once
 
 #include "broker/config/mqtt_config.h"
+#include "broker/mqtt/codec.h"
 #include "broker/mqtt/session/core_link.h"
-#include "broker/mqtt/wire/packet.h"
 
 namespace lvt::broker::mqtt {
 

@@ -1,9 +1,9 @@
 #include "broker/mqtt/session/inbox.h"
 
 #include "broker/core/api/tables.h"
+#include "broker/mqtt/codec.h"
 #include "broker/mqtt/mapping/names.h"
 #include "broker/mqtt/session/stored_session.h"
-#include "broker/mqtt/wire/server_packets.h"
 
 #include <algorithm>
 

@@ -1,7 +1,7 @@
 #include "broker/mqtt/session/outbox.h"
 
+#include "broker/mqtt/codec.h"
 #include "broker/mqtt/mapping/names.h"
-#include "broker/mqtt/wire/topic.h"
 
 #include <algorithm>
 

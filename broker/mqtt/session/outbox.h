@@ -1,11 +1,11 @@
 // Outbox sends the deliveries of one session's consumers, and follows their acknowledgements.
 #pragma once
 
+#include "broker/mqtt/codec.h"
 #include "broker/mqtt/mapping/message_mapping.h"
 #include "broker/mqtt/session/context.h"
 #include "broker/mqtt/session/flights.h"
 #include "broker/mqtt/session/retained_reads.h"
-#include "broker/mqtt/wire/server_packets.h"
 #include "broker/session/pending_deliveries.h"
 
 namespace lvt::broker::mqtt {

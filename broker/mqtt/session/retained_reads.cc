@@ -1,8 +1,8 @@
 #include "broker/mqtt/session/retained_reads.h"
 
 #include "broker/core/api/tables.h"
+#include "broker/mqtt/codec.h"
 #include "broker/mqtt/mapping/names.h"
-#include "broker/mqtt/wire/topic.h"
 
 namespace lvt::broker::mqtt {
 namespace {

@@ -1,8 +1,8 @@
 // These parts of SessionQueues handle SUBSCRIBE and UNSUBSCRIBE.
 #include "broker/mqtt/session/session_queues.h"
 
+#include "broker/mqtt/codec.h"
 #include "broker/mqtt/mapping/names.h"
-#include "broker/mqtt/wire/topic.h"
 
 #include <algorithm>
 

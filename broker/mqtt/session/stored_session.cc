@@ -1,7 +1,7 @@
 #include "broker/mqtt/session/stored_session.h"
 
+#include "broker/mqtt/codec.h"
 #include "broker/mqtt/mapping/names.h"
-#include "broker/mqtt/wire/topic.h"
 #include "protocol/base/byte_writer.h"
 #include "protocol/base/parse_number.h"
 

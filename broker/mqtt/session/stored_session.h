@@ -1,7 +1,7 @@
 // The entries of a session in the session table. docs/internals/mqtt.md has their layouts.
 #pragma once
 
-#include "broker/mqtt/wire/client_packets.h"
+#include "broker/mqtt/codec.h"
 
 #include <span>
 

@@ -1,6 +1,6 @@
 #include "broker/mqtt/session/subscriptions.h"
 
-#include "broker/mqtt/wire/topic.h"
+#include "broker/mqtt/codec.h"
 
 #include <algorithm>
 

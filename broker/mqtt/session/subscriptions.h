@@ -2,7 +2,7 @@
 #pragma once
 
 #include "broker/core/api/command.h"
-#include "broker/mqtt/wire/client_packets.h"
+#include "broker/mqtt/codec.h"
 
 #include <map>
 

@@ -1,9 +1,9 @@
 #include "broker/sqs/auth/signature.h"
 
-#include "broker/http/path.h"
 #include "broker/sqs/wire/digest.h"
 #include "broker/sqs/wire/hexadecimal.h"
 #include "protocol/base/text.h"
+#include "protocol/http/path.h"
 
 #include <fmt/format.h>
 #include <openssl/crypto.h>

@@ -1,9 +1,9 @@
 // Reads and verifies the signatures of requests (AWS Signature Version 4).
 #pragma once
 
-#include "broker/http/message.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/clock.h"
+#include "protocol/http/message.h"
 
 #include <optional>
 

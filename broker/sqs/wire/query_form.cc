@@ -1,8 +1,8 @@
 #include "broker/sqs/wire/query_form.h"
 
-#include "broker/http/path.h"
 #include "protocol/base/parse_number.h"
 #include "protocol/base/text.h"
+#include "protocol/http/path.h"
 
 #include <boost/json/array.hpp>
 #include <boost/json/value.hpp>

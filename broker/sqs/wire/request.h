@@ -3,9 +3,9 @@
 // and XML as responses.
 #pragma once
 
-#include "broker/http/message.h"
 #include "broker/sqs/wire/action.h"
 #include "broker/sqs/wire/answer.h"
+#include "protocol/http/message.h"
 
 namespace lvt::sqs {
 
