@@ -1,25 +1,25 @@
 leveret_test(protocol_test
     SOURCES
-        amqp_error_test.cc
-        base_test.cc
-        base64_test.cc
-        command_assembler_test.cc
-        fast_path_test.cc
-        field_codec_test.cc
-        frame_decoder_test.cc
-        frame_test.cc
-        log_text_test.cc
-        method_test.cc
-        octet_text_test.cc
-        properties_test.cc
-        protocol_header_test.cc
-        random_amqp.cc
-        ring_test.cc
-        short_view_test.cc
-        table_test.cc
-        text_encoding_test.cc
-        text_test.cc
-        utf8_test.cc
+        amqp/amqp_error_test.cc
+        amqp/command_assembler_test.cc
+        amqp/fast_path_test.cc
+        amqp/frame_decoder_test.cc
+        amqp/frame_test.cc
+        amqp/method_test.cc
+        amqp/octet_text_test.cc
+        amqp/properties_test.cc
+        amqp/protocol_header_test.cc
+        amqp/random_amqp.cc
+        amqp/table_test.cc
+        base/base64_test.cc
+        base/base_test.cc
+        base/field_codec_test.cc
+        base/log_text_test.cc
+        base/ring_test.cc
+        base/short_view_test.cc
+        base/text_encoding_test.cc
+        base/text_test.cc
+        base/utf8_test.cc
     LIBRARIES leveret_protocol)
 
 leveret_test(http_codec_test

@@ -1,13 +1,13 @@
 #include "protocol/amqp/fast_path.h"
 
-#include <gtest/gtest.h>
-
-#include <vector>
-
 #include "protocol/amqp/command_assembler.h"
 #include "protocol/amqp/frame_decoder.h"
 #include "protocol/amqp/method_frame.h"
-#include "tests/protocol/random_amqp.h"
+#include "tests/protocol/amqp/random_amqp.h"
+
+#include <gtest/gtest.h>
+
+#include <vector>
 
 namespace lvt::amqp {
 namespace {

@@ -1,9 +1,9 @@
 #include "protocol/amqp/command_assembler.h"
 
-#include <gtest/gtest.h>
-
 #include "protocol/amqp/method_frame.h"
-#include "tests/protocol/random_amqp.h"
+#include "tests/protocol/amqp/random_amqp.h"
+
+#include <gtest/gtest.h>
 
 namespace lvt::amqp {
 namespace {

@@ -1,9 +1,9 @@
 #include "protocol/amqp/table.h"
 
-#include <gtest/gtest.h>
-
 #include "protocol/base/assert.h"
-#include "tests/protocol/random_amqp.h"
+#include "tests/protocol/amqp/random_amqp.h"
+
+#include <gtest/gtest.h>
 
 namespace lvt::amqp {
 namespace {

@@ -1,12 +1,12 @@
 #include "protocol/amqp/frame_decoder.h"
 
+#include "protocol/amqp/method_frame.h"
+#include "tests/protocol/amqp/random_amqp.h"
+
 #include <gtest/gtest.h>
 
 #include <memory>
 #include <vector>
-
-#include "protocol/amqp/method_frame.h"
-#include "tests/protocol/random_amqp.h"
 
 namespace lvt::amqp {
 namespace {

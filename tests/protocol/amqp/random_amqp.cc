@@ -1,4 +1,4 @@
-#include "tests/protocol/random_amqp.h"
+#include "tests/protocol/amqp/random_amqp.h"
 
 #include <gtest/gtest.h>
 

@@ -1,10 +1,10 @@
 #include "protocol/amqp/method.h"
 
+#include "tests/protocol/amqp/random_amqp.h"
+
 #include <gtest/gtest.h>
 
 #include <set>
-
-#include "tests/protocol/random_amqp.h"
 
 namespace lvt::amqp {
 namespace {
