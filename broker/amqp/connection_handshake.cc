@@ -148,6 +148,7 @@ void Connection::on_start_ok(amqp::ConnectionStartOk&& method) {
     request.password = std::move(credentials->password);
     request.mechanism = mechanism_;
     request.protocol = kAmqpProtocol;
+    request.traits.family = "amqp";
     request.peer = peer_.address;
     request.local = peer_.local_address;
     request.loopback = peer_.loopback;

@@ -38,6 +38,7 @@ LocalSession::LocalSession(
     login.by_certificate = !account_.password;
     login.mechanism = account_.password ? "PLAIN" : "EXTERNAL";
     login.protocol = broker::kAmqpProtocol;
+    login.traits.family = "amqp";
     // The number takes the place of a port, and makes the connection's name unique.
     login.peer = fmt::format("in-process:{}", id_.epoch);
     login.local = "in-process:0";

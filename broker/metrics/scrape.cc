@@ -1,6 +1,5 @@
 #include "broker/metrics/scrape.h"
 
-#include "broker/core/api/protocol_family.h"
 #include "broker/metrics/object_metrics.h"
 #include "broker/metrics/raft_metrics.h"
 #include "protocol/base/assert.h"
@@ -34,7 +33,7 @@ std::map<ByteView, std::uint64_t> connections_by_protocol(const Core& core) {
     for (const auto& lane : core.sessions())
         for (const auto& session : lane)
             if (session && session->vhost && !session->internal)
-                if (const ByteView family = protocol_family(session->protocol); !family.empty())
+                if (const ByteView family = session->traits.family; !family.empty())
                     ++counts[family == "amqp" ? "amqp091" : family];
     return counts;
 }

@@ -61,6 +61,7 @@ Session::Done Session::connect(const Frame& frame) {
     login.loopback = parts_.peer.loopback;
     login.stats = stats_;
     login.protocol = kWebProtocols.at(*minor).substr(parts_.peer.is_websocket ? 0 : 4);
+    login.traits.family = "stomp";
     user_ = login.user;
     vhost_ = connect_header(frame, "host").value_or(config_.default_vhost);
     Bytes().swap(parts_.peer.authorization);

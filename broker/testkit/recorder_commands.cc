@@ -1,5 +1,4 @@
 // Recorder: the commands of clients.
-#include "broker/core/api/protocol_family.h"
 #include "broker/core/api/tables.h"
 #include "broker/core/topology/topology.h"
 #include "broker/testkit/recorder.h"
@@ -71,7 +70,7 @@ void Recorder::add_client(broker::LaneIndex lane, const broker::Login& login) {
     client.id = login.session;
     client.user = request.user;
     client.name = request.peer.empty() ? "HTTP API" : request.peer;
-    const ByteView family = broker::protocol_family(request.protocol);
+    const ByteView family = request.traits.family;
     client.protocol = lane == kSocketLane     ? (family.empty() ? "amqp" : family)
                       : request.peer == "SQS" ? "sqs"
                       : request.peer.empty()  ? "http"

@@ -4,6 +4,7 @@
 
 #include "broker/auth/principal.h"
 #include "broker/core/api/message_stats.h"
+#include "broker/core/api/protocol_traits.h"
 #include "broker/core/api/stream_place.h"
 #include "broker/core/message/deduplication_id.h"
 #include "broker/core/message/message.h"
@@ -79,6 +80,7 @@ struct LoginRequest {
     std::shared_ptr<const ConnectionStats> stats;
     /// Listings and events show this name, which must be a string literal.
     ByteView protocol = {};
+    ProtocolTraits traits = {};
     /// If the client has been authenticated already, the Authenticator is not asked.
     std::optional<Principal> principal = std::nullopt;
     /// The session is open, and `password` is the new secret of connection.update-secret.
@@ -169,9 +171,22 @@ struct Recover {
 };
 
 struct Publish {
+    Publish() = default;
+    Publish(
+        SessionId session, ChannelId channel, bool mandatory, std::uint64_t publish_seqno,
+        MessagePtr message, std::unique_ptr<std::vector<Bytes>> more_keys = nullptr)
+        : session(session),
+          channel(channel),
+          mandatory(mandatory),
+          publish_seqno(publish_seqno),
+          message(std::move(message)),
+          more_keys(std::move(more_keys)) {}
+
     SessionId session;
     ChannelId channel;
     bool mandatory = false;
+    /// No alarm delays a will, because its session is about to close, which would drop it.
+    bool is_will = false;
     /// 0 where the channel is not in confirm mode.
     std::uint64_t publish_seqno = 0;
     MessagePtr message;

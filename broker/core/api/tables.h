@@ -22,6 +22,10 @@ inline constexpr ShortView kRetainedTable = "amq.mqtt.retained";
 /// and is confirmed without effect if there is none. Keys have at most kSessionKeyMax bytes.
 inline constexpr ShortView kSessionTable = "amq.mqtt.sessions";
 inline constexpr std::size_t kSessionKeyMax = 230;
+/// The queues of stored sessions have this prefix.
+inline constexpr ByteView kSessionQueuePrefix = "mqtt-subscription-";
+/// Any other use of a table's queue is refused with this reason.
+inline constexpr ByteView kTableRefusal = "is reserved for MQTT";
 
 /// The value is a pattern as in a binding to a topic exchange.
 inline constexpr ShortView kTableFilterArgument = "x-table-filter";

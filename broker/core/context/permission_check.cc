@@ -1,6 +1,5 @@
 #include "broker/core/context/permission_check.h"
 
-#include "broker/core/api/mqtt_sessions.h"
 #include "broker/core/context/access_waits.h"
 #include "broker/core/context/session_state.h"
 
@@ -24,9 +23,9 @@ const std::vector<Grant>& grants_for(const Grants& grants, Right right) {
                                      : grants.read;
 }
 
-/// Returns an empty text unless the session is one of MQTT.
+/// Returns an empty text unless the session's protocol has client IDs.
 ByteView client_id_of(const SessionState& session) {
-    if (!is_mqtt(session.protocol)) return {};
+    if (!session.traits.has_client_id) return {};
     const auto id = session.client_properties.find(kClientIdProperty);
     return id ? id->string().value_or("") : "";
 }

@@ -153,6 +153,7 @@ struct SessionState : Principal {
     std::uint64_t number = 0;
     /// See LoginRequest.
     ByteView protocol;
+    ProtocolTraits traits;
     Bytes mechanism;
     /// "127.0.0.1:53211" and "127.0.0.1:5672".
     Bytes peer;
@@ -191,7 +192,7 @@ struct SessionState : Principal {
 
     /// The connection.close of the client, or of the core, is under way.
     bool closing = false;
-    /// An MQTT connection has got SessionFailed, and may still publish its will.
+    /// A session with a will has got SessionFailed, and may still publish its will.
     bool is_dismissed = false;
     /// If set, a publish or an acknowledgement may be lost. The next close of a channel or of the
     /// connection is answered with 320 and this string literal.

@@ -1,6 +1,5 @@
 #include "broker/core/context/sessions.h"
 
-#include "broker/core/api/mqtt_sessions.h"
 #include "broker/core/api/tables.h"
 #include "broker/core/context/access_waits.h"
 #include "broker/core/context/client_sizes.h"
@@ -167,7 +166,7 @@ void Sessions::resume(ChannelState& channel) {
 /// As after any error, the channels stay until the lane reports that the connection has ended.
 void Sessions::force_close(SessionState& session, Bytes reason) {
     if (session.closing || session.is_dismissed) return;
-    (session.vhost && is_mqtt(session.protocol) ? session.is_dismissed : session.closing) = true;
+    (session.vhost && session.traits.has_will ? session.is_dismissed : session.closing) = true;
     core_.effects(session.lane)
         .push_back(SessionFailed{
             session.id,

@@ -1,7 +1,7 @@
 #include "broker/core/definitions/definitions.h"
 
 #include "broker/auth/password_hash.h"
-#include "broker/core/api/mqtt_sessions.h"
+#include "broker/core/api/tables.h"
 #include "broker/core/context/client_limits.h"
 #include "broker/core/context/ignored_deduplication.h"
 #include "broker/core/context/sessions.h"

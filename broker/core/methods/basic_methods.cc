@@ -1,6 +1,5 @@
 #include "broker/core/methods/basic_methods.h"
 
-#include "broker/core/api/mqtt_sessions.h"
 #include "broker/core/api/tables.h"
 #include "broker/core/context/client_sizes.h"
 #include "broker/core/context/deprecation.h"
@@ -41,8 +40,8 @@ constexpr std::size_t kRecoveredAtOnce = 20'000;
 
 AmqpError basic_refused(Bytes text) { return {ReplyCode::precondition_failed, std::move(text)}; }
 
-AmqpError reserved_for_mqtt(ByteView queue) {
-    return {ReplyCode::access_refused, fmt::format("queue '{}' is reserved for MQTT", queue)};
+AmqpError reserved_table(ByteView queue) {
+    return {ReplyCode::access_refused, fmt::format("queue '{}' {}", queue, kTableRefusal)};
 }
 
 /// A consumer that resumes after a failover has its share already, and is not refused.
@@ -146,7 +145,7 @@ Done BasicMethods::consume(ChannelState& channel, Consume& command, const Stream
     if (is_table_name(method.queue)) return consume_table(channel, command);
     const auto found = queue_methods_.find_readable(channel, method.queue);
     if (found.has_error()) return found.error();
-    if (is_table_name((*found)->name)) return reserved_for_mqtt((*found)->name);
+    if (is_table_name((*found)->name)) return reserved_table((*found)->name);
     if (!(*found)->here) return remote_.consume(channel, **found, command);
     Queue& queue = *(*found)->here;
     if (queue.entry.settings.type == QueueType::quorum && channel.credit.limit) {
@@ -180,8 +179,8 @@ Done BasicMethods::consume(ChannelState& channel, Consume& command, const Stream
 Done BasicMethods::consume_table(ChannelState& channel, Consume& command) {
     const amqp::BasicConsume& method = *command.method;
     SessionState& session = *channel.session;
-    if (!method.no_ack || !(is_mqtt(session.protocol) || sessions_.is_forwarded(session)))
-        return reserved_for_mqtt(method.queue);
+    if (!method.no_ack || !(session.traits.stores_state || sessions_.is_forwarded(session)))
+        return reserved_table(method.queue);
     QueueEntry* const entry = session.vhost->find_queue(method.queue);
     if (entry && !entry->here) return remote_.consume(channel, *entry, command);
     if (!method.no_wait) sessions_.reply(channel, amqp::BasicConsumeOk{method.consumer_tag});
@@ -365,7 +364,7 @@ void BasicMethods::perform(ChannelState& channel, TakeHeld& command) {
 Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
     const auto found = queue_methods_.find_readable(channel, method.queue);
     if (found.has_error()) return found.error();
-    if (is_table_name((*found)->name)) return reserved_for_mqtt((*found)->name);
+    if (is_table_name((*found)->name)) return reserved_table((*found)->name);
     if ((*found)->is_stream) return not_for_streams("basic.get", **found);
     if (!(*found)->here) return remote_.get(channel, **found, method);
     Queue& queue = *(*found)->here;

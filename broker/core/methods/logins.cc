@@ -58,6 +58,7 @@ void Logins::decide(LaneIndex lane, SessionId id, LoginRequest& request, LoginRe
         static_cast<Principal&>(session) = std::move(*result.principal);
         if (session.decider) session.access = std::make_shared<AccessWaits>();
         session.protocol = request.protocol;
+        session.traits = request.traits;
         session.mechanism = request.mechanism;
         session.peer = request.peer;
         session.local = request.local;

@@ -1,6 +1,5 @@
 #include "broker/core/methods/publishing.h"
 
-#include "broker/core/api/mqtt_sessions.h"
 #include "broker/core/api/tables.h"
 #include "broker/core/context/message_counts.h"
 #include "broker/core/context/sessions.h"
@@ -30,24 +29,18 @@ AmqpError publish_error(ReplyCode code, Bytes text) {
     return {code, std::move(text), amqp::BasicPublish::kClassId, amqp::BasicPublish::kMethodId};
 }
 
-/// No alarm delays a will, because its session is about to close, which would drop it. MQTT makes
-/// no other mandatory publish without a confirm.
-bool is_will(const ChannelState& channel, const Publish& command) {
-    return command.mandatory && command.publish_seqno == 0 && is_mqtt(channel.session->protocol);
-}
-
 }  // namespace
 
 void Publishing::publish(ChannelState& channel, Publish& command) {
     const ByteView exchange = command.message->exchange();
-    const bool is_table_write = is_table_name(exchange) && is_mqtt(channel.session->protocol);
+    const bool is_table_write = is_table_name(exchange) && channel.session->traits.stores_state;
     // No alarm delays a session's state, which must share a commit with the publish before it.
     if (is_table_write && exchange == ByteView(kSessionTable)) [[unlikely]]
         return write_table(channel, command);
-    if (core_.is_short() && !is_will(channel, command)) [[unlikely]]
+    if (core_.is_short() && !command.is_will) [[unlikely]]
         flow_control_.hold_back(*channel.session, *command.message);
     // RabbitMQ stops reading between header and body.
-    if (channel.session->blocked && !command.message->body().empty() && !is_will(channel, command))
+    if (channel.session->blocked && !command.message->body().empty() && !command.is_will)
         [[unlikely]]
         return flow_control_.hold_back(channel, command);
     if (is_table_write) [[unlikely]]

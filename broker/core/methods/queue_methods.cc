@@ -1,7 +1,7 @@
 #include "broker/core/methods/queue_methods.h"
 
 #include "broker/core/api/link_queues.h"
-#include "broker/core/api/mqtt_sessions.h"
+#include "broker/core/api/tables.h"
 #include "broker/core/context/access_waits.h"
 #include "broker/core/context/deprecation.h"
 #include "broker/core/context/ignored_deduplication.h"
@@ -186,7 +186,7 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) 
     if (permitted.has_error()) return permitted;
     const QueueEntry* const queue = vhost.find_queue(declare.queue);
     if (!queue) return make(channel, declare);
-    if (is_mqtt(session.protocol) && queue->persistent &&
+    if (session.traits.stores_state && queue->persistent &&
         queue->name.starts_with(kSessionQueuePrefix) &&
         changes_only_expiry(declare.arguments, queue->arguments))
         return change_expiry(channel, *queue, declare);

@@ -1,6 +1,6 @@
 #include "broker/mqtt/mapping/names.h"
 
-#include "broker/core/api/mqtt_sessions.h"
+#include "broker/core/api/tables.h"
 
 #include <fmt/format.h>
 #include <openssl/sha.h>

@@ -111,6 +111,12 @@ void Inbox::publish_will(const PublishPacket& will) {
     if (will.retain) submit_will(build(will, kRetainedTable, key.view()));
 }
 
+void Inbox::submit_will(MessagePtr message) {
+    Publish will{context_.parts.id, kPublishChannel, true, 0, std::move(message)};
+    will.is_will = true;
+    context_.core.submit(kPublishChannel, std::move(will));
+}
+
 MessagePtr Inbox::build(
     const PublishPacket& packet, ShortView exchange, ShortView key, MappingOptions options) {
     if (packet.qos == 2) options.unique_id = context_.parts.random.next() >> 1 | 1;

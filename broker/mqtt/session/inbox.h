@@ -38,8 +38,7 @@ public:
     void on_release(PacketId id);
     /// Requires a topic that has a routing key. No reply follows.
     void publish_will(const PublishPacket& will);
-    /// A mandatory publish without a confirm tells the core that no alarm may delay it.
-    void submit_will(MessagePtr message) { submit(std::move(message), false, true); }
+    void submit_will(MessagePtr message);
     /// Returns a message for the exchange and key. `options` lack the unique ID and the origin.
     MessagePtr build(
         const PublishPacket& packet, ShortView exchange, ShortView key,

@@ -1,6 +1,5 @@
 // These parts of Session lead from CONNECT to CONNACK.
 #include "broker/auth/token_text.h"
-#include "broker/core/api/mqtt_sessions.h"
 #include "broker/core/api/tls_peer.h"
 #include "broker/mqtt/mapping/names.h"
 #include "broker/mqtt/session/session.h"
@@ -17,6 +16,13 @@ constexpr Milliseconds kClaimTimeout{3'000};
 constexpr Milliseconds kLockedQueueRetry{200};
 /// The ID is part of each message of a client that uses No Local.
 constexpr std::size_t kClientIdBytesMax = 4096;
+
+constexpr ProtocolTraits kMqttTraits{
+    .family = "mqtt",
+    .stores_state = true,
+    .has_will = true,
+    .has_client_id = true,
+    .has_light_channels = true};
 
 ByteView protocol_name(Version version, bool is_websocket) {
     const ByteView name = version == Version::v5     ? "Web MQTT 5-0"
@@ -80,6 +86,7 @@ void Session::handle(const ConnectPacket& packet) {
     login->loopback = peer.loopback;
     login->stats = stats_;
     login->protocol = protocol_name(context_.version, peer.is_websocket);
+    login->traits = kMqttTraits;
     context_.parts.commands.emplace_back(Login{context_.parts.id, std::move(*login)});
     in_core_ = true;
     state_ = State::logging_in;

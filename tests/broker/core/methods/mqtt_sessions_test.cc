@@ -1,4 +1,4 @@
-// What the core allows only MQTT connections (api/mqtt_sessions.h).
+// What the core allows only MQTT connections (api/protocol_traits.h).
 #include "broker/core/topology/topology.h"
 #include "tests/broker/core/support/remote_queue_fixture.h"
 

@@ -1,5 +1,4 @@
 // Logs the clients of a simulated broker in.
-#include "broker/core/api/mqtt_sessions.h"
 #include "tests/broker/core/support/sim_broker.h"
 
 namespace lvt::broker {
@@ -57,7 +56,7 @@ SimClient& SimBroker::connect_as_mqtt(ByteView client_id) {
 void SimClient::pose_as_mqtt(CommandBatch& commands) const {
     for (LaneCommand& command : commands) {
         if (auto* const login = std::get_if<Login>(&command))
-            login->request->protocol = "MQTT 5-0";
+            login->request->traits = {"mqtt", true, true, true, true};
         else if (auto* const open = std::get_if<OpenVhost>(&command))
             open->request->client_properties.add_string(kClientIdProperty, *mqtt_client_id_);
     }

@@ -1,0 +1,24 @@
+// What the core knows about a client's protocol. A session states it at its login.
+#pragma once
+
+#include "protocol/base/short_view.h"
+
+namespace lvt::broker {
+
+inline constexpr ShortView kClientIdProperty = "client_id";
+
+struct ProtocolTraits {
+    /// Metrics and the test kit show this string literal, which has no version and no transport.
+    ByteView family = {};
+    /// The session may read and write tables (tables.h). It may also change x-expires of a queue
+    /// with kSessionQueuePrefix by declaring it again.
+    bool stores_state = false;
+    /// The session may publish a will between a SessionFailed and its CloseSession.
+    bool has_will = false;
+    /// The client property kClientIdProperty replaces {client_id} in topic permissions.
+    bool has_client_id = false;
+    /// The session keeps no objects for its channels and consumers, so they are charged less.
+    bool has_light_channels = false;
+};
+
+}  // namespace lvt::broker
