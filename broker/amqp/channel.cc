@@ -66,9 +66,8 @@ void Channel::open() {
     // It is new, or was reset when it ended.
     close_ok_owed_ = std::exchange(crossed_, false);
     state_ = State::open;
-    const bool asks = session_.channels_limited;
-    session_.commands.emplace_back(OpenChannel{session_.id, id(), asks});
-    if (!asks) session_.send(number_, amqp::ChannelOpenOk{});
+    session_.core.open_channel(id(), true);
+    if (!session_.core.limits_channels()) session_.send(number_, amqp::ChannelOpenOk{});
 }
 
 void Channel::reset() {
@@ -89,12 +88,14 @@ void Channel::reset() {
     pending_cancels_.clear();
 }
 
+void Channel::close_in_core() {
+    std::vector<SlotProgress> progress;
+    append_progress(progress);
+    session_.core.close_channel(id(), std::move(progress));
+}
+
 void Channel::close_by_client() {
-    CloseChannel command{session_.id, id(), {}};
-    append_progress(command.progress);
-    session_.commands.emplace_back(std::move(command));
-    session_.pending.drop_channel(id());
-    ++unanswered_closes_;
+    close_in_core();
     state_ = State::closing_by_client;
 }
 
@@ -102,7 +103,6 @@ void Channel::fail(const AmqpError& error, bool core_knows) {
     // The core may have failed it on its own while a close was under way: the client has been told already, or is told now.
     if (state_ == State::closed || state_ == State::closing_by_broker || failed_meanwhile_) return;
     flush_confirms();
-    session_.pending.drop_channel(id());
     amqp::ChannelClose close;
     close.reply_code = static_cast<std::uint16_t>(error.code);
     close.reply_text = error.reply_text();
@@ -114,20 +114,15 @@ void Channel::fail(const AmqpError& error, bool core_knows) {
         return;
     }
     if (!core_knows) {
-        if (session_.options.on_error) session_.options.on_error(session_.id, number_, error);
-        CloseChannel command{session_.id, id(), {}};
-        append_progress(command.progress);
-        session_.commands.emplace_back(std::move(command));
-        ++unanswered_closes_;
+        session_.report_error(id(), error);
+        close_in_core();
     }
     reset();
     state_ = State::closing_by_broker;
 }
 
 void Channel::on_closed_in_core() {
-    if (unanswered_closes_ == 0) return;
-    --unanswered_closes_;
-    if (state_ != State::closing_by_client || unanswered_closes_ > 0) return;
+    if (state_ != State::closing_by_client || session_.core.unanswered_closes(id()) > 0) return;
     const bool failed_meanwhile = failed_meanwhile_;
     flush_confirms();
     reset();
@@ -204,7 +199,7 @@ AmqpResult<void> Channel::on_method(amqp::Method&& any) {
                 if constexpr (std::is_same_v<M, amqp::TxSelect>) transactional_ = true;
                 if constexpr (std::is_same_v<M, amqp::TxCommit>) commit_tags();
                 if constexpr (std::is_same_v<M, amqp::TxRollback>) restore_tags();
-                perform(std::move(method));
+                session_.core.perform(id(), std::move(method));
                 return {};
             } else if constexpr (std::is_same_v<M, amqp::BasicConsume>) {
                 return consume(std::move(method));
@@ -254,11 +249,6 @@ bool Channel::on_acks(std::uint64_t first_tag, std::uint64_t count) {
     session_.wake_ups_begin = session_.capabilities.wants_more_to_read;
     return tags_.settle_run(
         first_tag, count, [&](const DeliveryRun& run) { emit_settle(run, Outcome::ack); });
-}
-
-void Channel::perform(amqp::Method&& method) {
-    session_.commands.emplace_back(
-        Perform{session_.id, id(), std::make_unique<amqp::Method>(std::move(method))});
 }
 
 }  // namespace lvt::broker

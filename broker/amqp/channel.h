@@ -4,8 +4,6 @@
 #include "broker/amqp/confirm_tracker.h"
 #include "broker/amqp/delivery_encoder.h"
 #include "broker/amqp/session_context.h"
-#include "broker/core/api/effect.h"
-#include "broker/session/protocol_session.h"
 #include "broker/session/tag_map.h"
 #include "protocol/amqp/command_assembler.h"
 #include "protocol/amqp/fast_path.h"
@@ -61,16 +59,16 @@ public:
     ChannelId id() const { return ChannelId(number_); }
     /// Counts against channel_max.
     bool counts() const { return state_ != State::closed && !crossed_; }
-    /// Nothing of it is left, neither here nor on its way to or from the core.
-    bool forgettable() const { return state_ == State::closed && unanswered_closes_ == 0; }
+    bool forgettable() const { return state_ == State::closed; }
     /// May be opened by channel.open.
     bool openable() const { return state_ == State::closed || crossed_; }
     bool in_content() const { return assembler_.in_content(); }
     bool has_unacked() const { return !tags_.empty(); }
     /// Effects of the core that arrive now concern the channel as it stands, not an earlier one of that number.
     bool hears_core() const {
-        return (state_ == State::open && unanswered_closes_ == 0) ||
-               (state_ == State::closing_by_client && unanswered_closes_ == 1);
+        const std::uint32_t closes = session_.core.unanswered_closes(id());
+        return (state_ == State::open && closes == 0) ||
+               (state_ == State::closing_by_client && closes == 1);
     }
 
     // From the client.
@@ -148,7 +146,7 @@ private:
     void commit_tags();
     void restore_tags();
     void close_by_client();
-    void perform(amqp::Method&& method);
+    void close_in_core();
     void send_close_ok();
 
     ConsumerSlot free_slot();
@@ -168,7 +166,6 @@ private:
     bool close_ok_owed_ = false;
     /// While closing_by_client: the core failed it before it saw the close.
     bool failed_meanwhile_ = false;
-    std::uint32_t unanswered_closes_ = 0;
 
     amqp::CommandAssembler assembler_;
     MessageBuilder builder_;

@@ -14,19 +14,6 @@ using amqp::AmqpError;
 using amqp::AmqpResult;
 using amqp::ReplyCode;
 
-/// Adds the run to a command that is not on its way yet, where it follows on from it.
-bool extend_last(CommandBatch& commands, const Settle& settle) {
-    if (commands.empty()) return false;
-    Settle* const last = std::get_if<Settle>(&commands.back());
-    if (!last || !(last->session == settle.session) || last->channel != settle.channel ||
-        last->slot != settle.slot || last->outcome != settle.outcome ||
-        last->failed != settle.failed || last->first + last->count != settle.first) {
-        return false;
-    }
-    last->count += settle.count;
-    return true;
-}
-
 }  // namespace
 
 // Consumers.
@@ -57,8 +44,7 @@ AmqpResult<void> Channel::consume(amqp::BasicConsume&& method) {
     consumer->encoder = DeliveryEncoder(number_, method.consumer_tag);
     consumers_[slot] = std::move(consumer);
     slot_by_tag_.emplace(method.consumer_tag, slot);
-    session_.commands.emplace_back(
-        Consume{session_.id, id(), slot, std::make_unique<amqp::BasicConsume>(std::move(method))});
+    session_.core.consume(id(), slot, std::move(method));
     return {};
 }
 
@@ -76,7 +62,7 @@ ConsumerSlot Channel::free_slot() {
 /// The core is always asked for an answer: with it, the last delivery of the slot has come and the slot may be used again.
 void Channel::cancel(amqp::BasicCancel&& method) {
     Cancel command;
-    command.session = session_.id;
+    command.session = session_.core.id();
     command.channel = id();
     const auto found = slot_by_tag_.find(method.consumer_tag);
     if (found != slot_by_tag_.end()) {
@@ -90,11 +76,11 @@ void Channel::cancel(amqp::BasicCancel&& method) {
         // is not much.
         cancelled.keeps = command.keep =
             cancelled.no_ack || cancelled.windowed || channel_prefetch_ != 0;
-        if (!cancelled.keeps) session_.pending.drop_slot(id(), slot);
+        if (!cancelled.keeps) session_.core.pending().drop_slot(id(), slot);
     }
     pending_cancels_.push_back({command.slot, method.no_wait});
     *command.consumer_tag = std::move(method.consumer_tag);
-    session_.commands.emplace_back(std::move(command));
+    session_.core.submit(std::move(command));
 }
 
 void Channel::cancel_by_broker(const Bytes& tag) {
@@ -113,10 +99,8 @@ bool Channel::finish_cancel() {
     const PendingCancel done = pending_cancels_.front();
     pending_cancels_.erase(pending_cancels_.begin());
     if (done.slot != 0) {
-        for (const Deliver& delivery : session_.pending.take_slot(id(), done.slot)) {
-            session_.pending.count_taken(delivery);
+        for (const Deliver& delivery : session_.core.pending().take_slot(id(), done.slot))
             if (wants(delivery)) encode(delivery);
-        }
         consumer(done.slot)->state = LaneConsumer::State::cancelled;
         if (done.by_broker) send_cancel(consumer(done.slot)->tag);
         release_if_done(done.slot);
@@ -134,7 +118,7 @@ void Channel::on_consumer_cancelled(ConsumerSlot slot) {
     // Where the client's own cancel is under way, its answer settles the matter.
     if (!cancelled || cancelled->state != LaneConsumer::State::active) return;
     cancelled->state = LaneConsumer::State::cancelled;
-    session_.pending.drop_slot(id(), slot);
+    session_.core.pending().drop_slot(id(), slot);
     slot_by_tag_.erase(cancelled->tag);
     send_cancel(cancelled->tag);
     release_if_done(slot);
@@ -212,8 +196,7 @@ bool Channel::settle(std::uint64_t delivery_tag, bool multiple, Outcome outcome,
 }
 
 void Channel::emit_settle(const DeliveryRun& run, Outcome outcome, bool failed) {
-    Settle settle{session_.id, id(), run.slot, outcome, run.first, run.count, failed};
-    if (!extend_last(session_.commands, settle)) session_.commands.emplace_back(settle);
+    session_.core.settle(id(), run, outcome, failed);
     // In a transaction the core settles at the commit, and the client may take it back until then.
     if (transactional_) return;
     count_settled(run.slot, run.count);
@@ -234,9 +217,9 @@ void Channel::restore_tags() {
 }
 
 void Channel::recover(bool no_wait) {
-    Recover command{session_.id, id(), no_wait, {}};
+    Recover command{session_.core.id(), id(), no_wait, {}};
     append_progress(command.progress);
-    session_.commands.emplace_back(std::move(command));
+    session_.core.submit(std::move(command));
     tags_.clear();
     for (const auto& consumer : consumers_)
         if (consumer) consumer->settled = consumer->encoded;

@@ -1,6 +1,5 @@
 // Channel: publishes and their confirms.
 #include "broker/amqp/channel.h"
-#include "broker/core/message/expiration.h"
 #include "broker/core/message/publish_check.h"
 #include "protocol/amqp/method_frame.h"
 
@@ -24,48 +23,20 @@ constexpr std::uint64_t kReceivedInPlaceFrom = 16 * 1024;
         code, std::move(text), amqp::BasicPublish::kClassId, amqp::BasicPublish::kMethodId};
 }
 
-/// check_publish_properties has accepted it.
-std::optional<std::uint64_t> expiration_of(const amqp::PropertiesScan& scan) {
-    if (!scan.has(amqp::property::kExpiration)) return std::nullopt;
-    return std::get<std::uint64_t>(parse_expiration(scan.expiration));
-}
-
-[[gnu::noinline]] MessagePtr build_normalized(
-    MessagePool& pool, MessageParts parts, ByteView body) {
-    const std::optional<Bytes> normalized = with_normalized_headers(parts.properties);
-    if (normalized) parts.properties = *normalized;
-    return MessageBuilder::build(pool, parts, body);
-}
-
 }  // namespace
 
 AmqpResult<void> Channel::on_publish(const amqp::FusedPublish& publish) {
     if (publish.immediate) return publish_error(ReplyCode::not_implemented, "immediate=true");
     if (publish.body.size() > session_.max_message_size) [[unlikely]]
         return check_size(publish.body.size());
-    const Compatibility& compatibility = session_.options.compatibility;
-    auto checked = check_publish_properties(
-        publish.scan,
-        session_.user,
-        session_.impersonator,
-        compatibility.accepts_any_delivery_mode);
-    if (checked.has_error()) [[unlikely]] {
-        refuse_publish(publish.exchange, publish.routing_key, std::move(checked).error());
-        return {};
-    }
-    const MessageParts parts{
-        publish.exchange,
-        publish.routing_key,
-        publish.properties,
-        publish.body.size(),
-        publish.scan.priority,
-        publish.scan.persistent(),
-        expiration_of(publish.scan)};
-    emit_publish(
-        compatibility.normalizes_headers && publish.scan.has(amqp::property::kHeaders)
-            ? build_normalized(session_.pool, parts, publish.body)
-            : MessageBuilder::build(session_.pool, parts, publish.body),
-        publish.mandatory);
+    const MessageHead head{publish.exchange, publish.routing_key, publish.properties, publish.scan};
+    auto built =
+        build_checked(session_.sender(), head, publish.body.size(), [&](const MessageParts& parts) {
+            emit_publish(
+                MessageBuilder::build(session_.pool, parts, publish.body), publish.mandatory);
+        });
+    if (built.has_error()) [[unlikely]]
+        refuse_publish(publish.exchange, publish.routing_key, std::move(built).error());
     return {};
 }
 
@@ -76,27 +47,18 @@ AmqpResult<void> Channel::on_content_header(const amqp::AssemblyStep& step) {
     ASSERT(scan);
     auto checked = check_size(step.body_size);
     too_large_ = checked.has_error();
-    const Compatibility& compatibility = session_.options.compatibility;
     if (!too_large_) {
-        checked = check_publish_properties(
-            *scan, session_.user, session_.impersonator, compatibility.accepts_any_delivery_mode);
+        const MessageHead head{
+            ShortView::asserted(method.exchange),
+            ShortView::asserted(method.routing_key),
+            properties,
+            *scan};
+        checked =
+            build_checked(session_.sender(), head, step.body_size, [&](const MessageParts& parts) {
+                builder_ = MessageBuilder(session_.pool, parts);
+            });
     }
-    std::optional<Bytes> normalized;
-    if (compatibility.normalizes_headers) normalized = with_normalized_headers(properties);
-    if (checked.has_error()) {
-        refusal_ = std::make_unique<AmqpError>(std::move(checked).error());
-    } else {
-        builder_ = MessageBuilder(
-            session_.pool,
-            MessageParts{
-                ShortView::asserted(method.exchange),
-                ShortView::asserted(method.routing_key),
-                normalized ? ByteView(*normalized) : properties,
-                step.body_size,
-                scan->priority,
-                scan->persistent(),
-                expiration_of(*scan)});
-    }
+    if (checked.has_error()) refusal_ = std::make_unique<AmqpError>(std::move(checked).error());
     return step.complete ? finish_publish() : AmqpResult<void>();
 }
 
@@ -134,17 +96,12 @@ AmqpResult<void> Channel::finish_publish() {
 
 [[gnu::noinline]] void Channel::refuse_publish(
     ByteView exchange, ByteView routing_key, AmqpError error) {
-    session_.commands.emplace_back(Perform{
-        session_.id,
-        id(),
-        std::make_unique<amqp::Method>(
-            refused_publish(Bytes(exchange), Bytes(routing_key), std::move(error)))});
+    session_.core.perform(
+        id(), refused_publish(Bytes(exchange), Bytes(routing_key), std::move(error)));
 }
 
 void Channel::emit_publish(MessagePtr message, bool mandatory) {
-    const std::uint64_t seqno = confirming_ ? ++last_seqno_ : 0;
-    session_.commands.emplace_back(
-        Publish{session_.id, id(), mandatory, seqno, std::move(message), nullptr});
+    session_.core.publish(id(), confirming_ ? ++last_seqno_ : 0, std::move(message), mandatory);
 }
 
 void Channel::on_confirm(const Confirm& confirm) {

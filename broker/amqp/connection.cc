@@ -21,8 +21,7 @@ using amqp::ReplyCode;
 constexpr Milliseconds kLostStreamLinger{1'000};
 /// Who goes on sending so much after connection.close does not listen.
 constexpr std::uint64_t kUnheardMax = 256 * 1024 * 1024;
-/// Deliveries given back to the core are told in portions of this.
-constexpr std::uint64_t kTakenPortionBytes = kDeliveryWindowBytes / 4;
+constexpr std::size_t kUnreadAnswersMax = 8 * 1024 * 1024;
 
 template <class M>
 AmqpError method_error(const M&, ReplyCode code, Bytes text) {
@@ -43,21 +42,16 @@ std::unique_ptr<ProtocolSession> make_amqp_session(SessionParts parts) {
 }
 
 Connection::Connection(SessionParts parts)
-    : session_{parts.id, parts.options, parts.pool, parts.random, parts.commands},
-      log_(parts.log),
-      peer_(std::move(parts.peer)),
-      now_(parts.now.monotonic),
-      decoder_(parts.options.initial_frame_max) {
-    const Milliseconds timeout = parts.options.handshake_timeout;
-    if (timeout > Milliseconds(0)) deadline_ = now_ + timeout;
+    : SocketSession(session_),
+      session_(std::move(parts)),
+      decoder_(session_.options.initial_frame_max) {
+    session_.unread_answers_max = kUnreadAnswersMax;
 }
 
 // Octets and frames.
 
-void Connection::on_bytes(ByteView input, Time now) {
-    now_ = now.monotonic;
-    count_received(input.size());
-    heartbeat_.on_received(now_);
+void Connection::take_input(ByteView input) {
+    heartbeat_.on_received(now());
     if (state_ == State::closing_by_broker && (unheard_bytes_ += input.size()) > kUnheardMax) {
         session_.output.clear();
         return end();
@@ -90,7 +84,7 @@ void Connection::take(ByteView input) {
             if (state_ < State::running) return refuse_handshake(frame.error());
             if (state_ == State::lingering) return end();
             fail(frame.error());
-            if (state_ == State::closing_by_broker) deadline_ = now_ + kLostStreamLinger;
+            if (state_ == State::closing_by_broker) session_.deadline = now() + kLostStreamLinger;
             return;
         }
         mid_frame_ = !*frame || !(*frame)->ended;
@@ -119,9 +113,9 @@ void Connection::take_header(ByteView& input) {
     }
     const SessionOptions& options = session_.options;
     const bool v0_8 = header_decoder_.asks_for_0_8();
-    const Bytes& made = peer_.tls ? options.tls_start : options.plain_start;
+    const Bytes& made = session_.peer.tls ? options.tls_start : options.plain_start;
     if (v0_8 || made.empty())
-        session_.output.append(connection_start(options, v0_8, peer_.tls != nullptr));
+        session_.output.append(connection_start(options, v0_8, session_.peer.tls != nullptr));
     else
         session_.output.append(made);
     state_ = State::starting;
@@ -288,7 +282,7 @@ void Connection::fail(const AmqpError& error) {
 
 void Connection::close_by_broker(const AmqpError& error) {
     log(LogLevel::warning, "closed: " + error.reply_text());
-    if (session_.options.on_error) session_.options.on_error(session_.id, 0, error);
+    session_.report_error(ChannelId(0), error);
     flush_confirms();
     close_in_core();
     amqp::ConnectionClose close;
@@ -299,26 +293,24 @@ void Connection::close_by_broker(const AmqpError& error) {
     send(close);
     heartbeat_.stop();
     state_ = State::closing_by_broker;
-    deadline_ = now_ + session_.options.close_timeout;
+    session_.deadline = now() + session_.options.close_timeout;
 }
 
 void Connection::close_by_client() {
     state_ = State::closing_by_client;
     closes_ = 1;
-    deadline_.reset();
-    if (in_core_ == InCore::session) return close_in_core();
+    session_.deadline.reset();
+    if (session_.core.is_active()) return close_in_core();
     // Still in the handshake.
     send_close_ok();
     end();
 }
 
 void Connection::close_in_core() {
-    if (in_core_ != InCore::session) return;
-    in_core_ = InCore::closing;
-    CloseSession command{session_.id, {}};
-    channels_.for_each([&](const Channel& channel) { channel.append_progress(command.progress); });
-    session_.commands.emplace_back(std::move(command));
-    session_.pending.drop_all();
+    if (!session_.core.is_active()) return;
+    std::vector<SlotProgress> progress;
+    channels_.for_each([&](const Channel& channel) { channel.append_progress(progress); });
+    session_.core.close(std::move(progress));
     // With the barrier the client may still be told what was decided before it.
     if (state_ != State::closing_by_client) channels_.clear();
 }
@@ -326,90 +318,56 @@ void Connection::close_in_core() {
 void Connection::linger() {
     // A client may have written more behind its close, or close from several threads: a socket closed here would answer that with
     // a reset, which can overtake close-ok.
-    session_.pending.drop_all();
+    session_.core.pending().drop_all();
     channels_.clear();
     heartbeat_.stop();
     const Milliseconds longest = session_.options.close_timeout;
     const Milliseconds heartbeat = std::chrono::seconds(heartbeat_s_);
-    deadline_ = now_ + (heartbeat_s_ > 0 ? std::min(heartbeat, longest) : longest);
+    session_.deadline = now() + (heartbeat_s_ > 0 ? std::min(heartbeat, longest) : longest);
     state_ = State::lingering;
 }
 
 void Connection::end() {
     close_in_core();
-    session_.pending.drop_all();
+    session_.core.pending().drop_all();
     channels_.clear();
     heartbeat_.stop();
-    deadline_.reset();
+    session_.deadline.reset();
     state_ = State::ended;
 }
 
 void Connection::end_after(Milliseconds delay) {
     end();
     state_ = State::delayed;
-    deadline_ = now_ + delay;
+    session_.deadline = now() + delay;
 }
 
-void Connection::on_socket_closed(Time now) {
-    now_ = now.monotonic;
-    socket_gone_ = true;
+void Connection::on_disconnect() {
     end();
     session_.output.clear();
 }
 
 void Connection::log(LogLevel level, ByteView text) {
-    if (!log_.enabled(level)) return;
-    Bytes line = joined({"connection ", peer_.address, ": ", text});
+    if (!session_.log.enabled(level)) return;
+    Bytes line = joined({"connection ", session_.peer.address, ": ", text});
     for (char& octet : line)
         octet = static_cast<unsigned char>(octet) < ' ' || octet == '\x7f' ? '?' : octet;
-    log_.write(level, line);
+    session_.log.write(level, line);
 }
 
 // What the driver asks.
 
-void Connection::count_received(std::size_t bytes) {
-    ConnectionStats::add(session_.stats->recv_oct, bytes);
-    ConnectionStats::add(session_.stats->recv_cnt, 1);
-}
-
-void Connection::count_sent(std::size_t bytes) {
-    ConnectionStats::add(session_.stats->send_oct, bytes);
-    ConnectionStats::add(session_.stats->send_cnt, 1);
-}
-
-void Connection::note_pending_output() {
-    session_.stats->send_pend.store(session_.output.size(), std::memory_order_relaxed);
-}
-
-void Connection::consume_output(std::size_t size, Time now) {
-    if (size == 0) return;
-    now_ = now.monotonic;
-    count_sent(size);
+void Connection::on_sent() {
     // A heartbeat is not what makes the next one needless.
     const bool only_heartbeat = std::exchange(heartbeat_queued_, false) &&
                                 session_.output.size() == amqp::kHeartbeatFrame.size();
     if (!only_heartbeat) heartbeat_.on_sent();
-    session_.output.consume(size);
-    if (session_.output.size() < kOutputAheadBytes) unread_answers_ = 0;
-    note_pending_output();
 }
 
-bool Connection::wants_read() {
-    return state_ != State::ended && !throttled_ && !holding() &&
-           unread_answers_ <= kUnreadAnswersMax &&
-           // Links have a budget of their own, and must finish a body to free its memory.
-           (peer_.owner || session_.bodies.may_read());
-}
-
-bool Connection::done() const {
-    return state_ == State::ended && session_.output.empty() && in_core_ == InCore::nothing;
-}
-
-std::optional<Milliseconds> Connection::next_deadline() const {
-    std::optional<Milliseconds> first;
-    for (const auto& one : {deadline_, heartbeat_.next_look(), wake_ups_.next()})
-        if (one && (!first || *one < *first)) first = one;
-    return first;
+std::optional<Milliseconds> Connection::next_tick() const {
+    const std::optional<Milliseconds> look = heartbeat_.next_look();
+    const std::optional<Milliseconds> wake_up = wake_ups_.next();
+    return !look || (wake_up && *wake_up < *look) ? wake_up : look;
 }
 
 bool Connection::has_unacked() const {
@@ -418,32 +376,29 @@ bool Connection::has_unacked() const {
     return found;
 }
 
-void Connection::on_timer(Time now) {
-    now_ = now.monotonic;
-    if (deadline_ && *deadline_ <= now_) {
-        // One that has said nothing at all is a probe.
-        if (state_ < State::running && session_.stats->recv_oct > 0)
-            log(LogLevel::warning, "handshake timed out");
-        session_.output.clear();
-        return end();
-    }
-    const Heartbeat::Verdict verdict = heartbeat_.look(now_, wants_read());
+void Connection::on_deadline() {
+    // One that has said nothing at all is a probe.
+    if (state_ < State::running && session_.stats->recv_oct > 0)
+        log(LogLevel::warning, "handshake timed out");
+    on_disconnect();
+}
+
+void Connection::on_tick() {
+    const Heartbeat::Verdict verdict = heartbeat_.look(now(), wants_read());
     if (verdict.peer_dead) {
         log(LogLevel::warning,
             fmt::format("missed heartbeats from client, timeout: {}s", heartbeat_s_));
-        session_.output.clear();
-        return end();
+        return on_disconnect();
     }
     if (wake_ups_.next() && (state_ != State::running || !has_unacked())) wake_ups_.stop();
-    const bool wakes = wake_ups_.look(now_);
+    const bool wakes = wake_ups_.look(now());
     if ((verdict.send || wakes) && session_.output.empty()) {
         session_.output.append(amqp::kHeartbeatFrame);
         heartbeat_queued_ = true;
     }
 }
 
-void Connection::end_of_turn(Time now) {
-    now_ = now.monotonic;
+void Connection::flush() {
     if (session_.bodies.expelled() && state_ == State::running) [[unlikely]] {
         fail(AmqpError{
             ReplyCode::resource_error,
@@ -453,13 +408,7 @@ void Connection::end_of_turn(Time now) {
     if (session_.output.size() < 2 * kOutputAheadBytes) flush_confirms();
     encode_pending();
     if (std::exchange(session_.wake_ups_begin, false)) [[unlikely]]
-        wake_ups_.restart(now_);
-    note_pending_output();
-    const std::uint64_t taken = session_.pending.taken_bytes();
-    if (taken < kTakenPortionBytes) return;
-    session_.pending.reset_taken_bytes();
-    if (in_core_ == InCore::session)
-        session_.commands.emplace_back(DeliveriesTaken{session_.id, taken});
+        wake_ups_.restart(now());
 }
 
 }  // namespace lvt::broker

@@ -8,7 +8,6 @@
 #include "broker/amqp/heartbeat.h"
 #include "broker/amqp/session_context.h"
 #include "broker/amqp/wake_ups.h"
-#include "broker/session/protocol_session.h"
 #include "protocol/amqp/frame_decoder.h"
 
 #include <cstdint>
@@ -21,43 +20,26 @@ namespace lvt::broker {
 /// This is the SessionFactory of AMQP listeners.
 std::unique_ptr<ProtocolSession> make_amqp_session(SessionParts parts);
 
-class Connection final : public ProtocolSession {
+class Connection final : public SocketSession {
 public:
     /// It appends to the commands and never reads what others put there but the last entry.
     explicit Connection(SessionParts parts);
 
-    SessionId id() const { return session_.id; }
+    SessionId id() const { return session_.core.id(); }
     /// Octets for the socket, as far as they lie together. Valid until the next call that is not const.
     ByteView output() const { return session_.output.view(); }
     const ConnectionStats& stats() const { return *session_.stats; }
     bool running() const { return state_ == State::running; }
 
     BodySpace body_space() override;
-    void on_bytes(ByteView input, Time now) override;
-    /// Also applies the deliveries to the same consumer that follow the first effect.
-    [[nodiscard]] std::size_t on_effects(std::span<LaneEffect> effects, Time now) override;
-    void end_of_turn(Time now) override;
-    void on_timer(Time now) override;
-    void on_socket_closed(Time now) override;
-    const OutputBuffer& output_buffer() const override { return session_.output; }
     bool has_more_output() const override {
-        return !session_.pending.empty() || !confirming_channels_.empty();
+        return SocketSession::has_more_output() || !confirming_channels_.empty();
     }
-    void consume_output(std::size_t size, Time now) override;
-    bool wants_read() override;
-    bool done() const override;
     bool is_lingering() const override { return state_ == State::lingering; }
-    std::optional<Milliseconds> next_deadline() const override;
     void close_with(ChannelId channel, const amqp::AmqpError& error) override;
     void cancel_consumer(ChannelId channel, const Bytes& tag) override;
-    bool skip_delivery(const Deliver& delivery) override;
     bool is_closing_by_client() const override { return state_ == State::closing_by_client; }
     bool has_partial_input() const override;
-
-    /// Delivery tags are given to at most about this much that waits for the socket (a delivery without a tag can be taken back).
-    static constexpr std::size_t kOutputAheadBytes = 256 * 1024;
-    /// Of answers that the client does not read, before it is not read either.
-    static constexpr std::size_t kUnreadAnswersMax = 8 * 1024 * 1024;
 
 private:
     enum class State : std::uint8_t {
@@ -74,8 +56,20 @@ private:
         delayed,  // says nothing for a while, then ends
         ended,
     };
-    /// What the core knows of this session.
-    enum class InCore : std::uint8_t { nothing, session, closing };
+
+    void take_input(ByteView input) override;
+    void take_effect(const LaneEffect& effect) override;
+    void take_deliveries(std::span<LaneEffect> deliveries) override;
+    void flush() override;
+    void on_disconnect() override;
+    bool accepts_input() const override { return state_ != State::ended && !holding(); }
+    bool has_ended() const override { return state_ == State::ended && session_.output.empty(); }
+    void on_deadline() override;
+    std::optional<Milliseconds> next_tick() const override;
+    void on_tick() override;
+    void on_sent() override;
+    bool skip(const Deliver& delivery) override;
+    Milliseconds now() const { return session_.now.monotonic; }
 
     // connection.cc: octets and frames.
     void take(ByteView input);
@@ -120,7 +114,6 @@ private:
     void refuse_login(ByteView reason);
 
     // connection_effects.cc
-    std::size_t take_deliveries(std::span<LaneEffect> effects);
     void apply(const GotMessage& got);
     void apply(const ReturnMessage& returned);
     void apply(const Confirm& confirm);
@@ -130,16 +123,13 @@ private:
     void apply(const ConsumerCancelled& cancelled);
     void apply(const SessionFailed& failed);
     void apply(const SessionClosed& closed);
-    void apply(const LimitChannels& limit);
-    void apply(const Throttle& throttle);
     void apply(const Blocked& blocked);
+    template <class Effect>
+    void apply(const Effect& /*effect*/) {}
     Channel* hearing_channel(ChannelId id) const;
     void flush_confirms();
     void encode_pending();
     void count_answers(std::size_t size_before);
-    void count_received(std::size_t bytes);
-    void count_sent(std::size_t bytes);
-    void note_pending_output();
     bool has_unacked() const;
 
     void send(const amqp::Method& method) { session_.send(0, method); }
@@ -148,13 +138,7 @@ private:
     void log(LogLevel level, ByteView text);
 
     SessionContext session_;
-    LogSink& log_;
-    PeerInfo peer_;
-    Milliseconds now_;
     State state_ = State::header;
-    InCore in_core_ = InCore::nothing;
-    bool socket_gone_ = false;
-    bool throttled_ = false;
     bool told_blocked_ = false;
     /// See Principal::is_renewable.
     bool is_renewable_ = false;
@@ -167,8 +151,6 @@ private:
     bool mid_frame_ = false;
     /// What came while the core was deciding.
     Bytes held_;
-    /// Of the state: the end of the handshake, of a delay, of the wait for close-ok.
-    std::optional<Milliseconds> deadline_;
     Heartbeat heartbeat_;
     WakeUps wake_ups_;
     /// The output began with a heartbeat and nothing else.
@@ -187,8 +169,6 @@ private:
     std::vector<std::uint16_t> confirming_channels_;
     /// Received since connection.close was sent.
     std::uint64_t unheard_bytes_ = 0;
-    /// Answers encoded since the output was last short.
-    std::size_t unread_answers_ = 0;
 };
 
 }  // namespace lvt::broker

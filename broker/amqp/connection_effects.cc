@@ -3,31 +3,22 @@
 
 #include <fmt/format.h>
 
-#include <tuple>
-#include <type_traits>
 #include <utility>
 
 namespace lvt::broker {
 
-std::size_t Connection::on_effects(std::span<LaneEffect> effects, Time now) {
-    now_ = now.monotonic;
-    LaneEffect& first = effects.front();
-    if (std::holds_alternative<Deliver>(first)) return take_deliveries(effects);
-    if (state_ >= State::delayed && !std::holds_alternative<SessionClosed>(first)) return 1;
+void Connection::take_effect(const LaneEffect& effect) {
+    if (state_ >= State::delayed) return;
     const std::size_t size_before = session_.output.size();
-    std::visit(
-        [&]<class Effect>(const Effect& one) {
-            if constexpr (!std::is_same_v<Effect, Deliver>) apply(one);
-        },
-        first);
+    std::visit([this](const auto& one) { apply(one); }, effect);
     count_answers(size_before);
-    return 1;
 }
 
 /// Deliveries are bounded by the core's window; answers by the client's own reading.
 void Connection::count_answers(std::size_t size_before) {
     const std::size_t size = session_.output.size();
-    if (size > kOutputAheadBytes && size > size_before) unread_answers_ += size - size_before;
+    if (size > kOutputAheadBytes && size > size_before)
+        session_.unread_answers += size - size_before;
 }
 
 Channel* Connection::hearing_channel(ChannelId id) const {
@@ -35,37 +26,28 @@ Channel* Connection::hearing_channel(ChannelId id) const {
     return channel && channel->hears_core() ? channel : nullptr;
 }
 
-[[gnu::flatten, gnu::noinline]] std::size_t Connection::take_deliveries(
-    std::span<LaneEffect> effects) {
-    PendingDeliveries& pending = session_.pending;
-    const Deliver& first = std::get<Deliver>(effects.front());
-    const auto address = std::tuple(first.session, first.channel, first.slot);
+[[gnu::flatten]] void Connection::take_deliveries(std::span<LaneEffect> deliveries) {
+    PendingDeliveries& pending = session_.core.pending();
+    const Deliver& first = std::get<Deliver>(deliveries.front());
     Channel* const channel = hearing_channel(first.channel);
     // After connection.close the core requeues such deliveries as if they had never been sent.
     const bool is_taken_back = state_ != State::running && !first.no_ack;
-    const bool is_wanted = channel && !is_taken_back && channel->wants(first);
-    std::size_t count = 0;
-    for (; count < effects.size(); ++count) {
-        auto* const deliver = std::get_if<Deliver>(&effects[count]);
-        if (!deliver || std::tuple(deliver->session, deliver->channel, deliver->slot) != address)
-            break;
-        if (is_wanted && (!pending.empty() || session_.output.size() >= kOutputAheadBytes)) {
-            pending.push(std::move(*deliver));
-            continue;
-        }
-        if (is_wanted) channel->encode(*deliver);
-        pending.count_taken(*deliver);
+    if (!channel || is_taken_back || !channel->wants(first)) return;
+    for (LaneEffect& effect : deliveries) {
+        auto& delivery = std::get<Deliver>(effect);
+        if (pending.empty() && session_.has_room())
+            channel->encode(delivery);
+        else
+            pending.push(std::move(delivery));
     }
-    return count;
 }
 
 void Connection::encode_pending() {
-    PendingDeliveries& pending = session_.pending;
-    while (!pending.empty() && session_.output.size() < kOutputAheadBytes) {
+    PendingDeliveries& pending = session_.core.pending();
+    while (!pending.empty() && session_.has_room()) {
         const Deliver deliver = pending.pop();
         Channel* const channel = hearing_channel(deliver.channel);
         if (channel && channel->wants(deliver)) channel->encode(deliver);
-        pending.count_taken(deliver);
     }
 }
 
@@ -79,11 +61,9 @@ void Connection::cancel_consumer(ChannelId id, const Bytes& tag) {
     if (channel && channel->state() == Channel::State::open) channel->cancel_by_broker(tag);
 }
 
-bool Connection::skip_delivery(const Deliver& delivery) {
+bool Connection::skip(const Deliver& delivery) {
     Channel* const channel = running() ? hearing_channel(delivery.channel) : nullptr;
-    if (!channel || !channel->wants(delivery) || !channel->skip(delivery)) return false;
-    session_.pending.count_taken(delivery);
-    return true;
+    return channel && channel->wants(delivery) && channel->skip(delivery);
 }
 
 bool Connection::has_partial_input() const {
@@ -151,7 +131,6 @@ void Connection::apply(const SessionFailed& failed) {
 }
 
 void Connection::apply(const SessionClosed& closed) {
-    in_core_ = InCore::nothing;
     if (state_ != State::closing_by_client) return;
     if (closed.denial) {
         close_by_broker({amqp::ReplyCode::connection_forced, closed.denial, 0, 0, true});
@@ -161,10 +140,6 @@ void Connection::apply(const SessionClosed& closed) {
     for (; closes_ > 0; --closes_) send_close_ok();
     linger();
 }
-
-void Connection::apply(const LimitChannels& limit) { session_.channels_limited = limit.on; }
-
-void Connection::apply(const Throttle& throttle) { throttled_ = throttle.on; }
 
 void Connection::apply(const Blocked& blocked) {
     if (!session_.capabilities.connection_blocked || state_ != State::running) return;

@@ -113,13 +113,13 @@ void Connection::on_handshake_method(amqp::Method&& method) {
 
 void Connection::on_start_ok(amqp::ConnectionStartOk&& method) {
     const auto& mechanisms = session_.options.mechanisms;
-    const bool external = method.mechanism == kExternal && peer_.tls;
-    if (!peer_.owner &&
+    const bool external = method.mechanism == kExternal && session_.peer.tls;
+    if (!session_.peer.owner &&
         std::find(mechanisms.begin(), mechanisms.end(), method.mechanism) == mechanisms.end())
         return refuse_handshake(unknown_mechanism(method.mechanism));
     amqp::AmqpResult<Credentials> credentials =
         Credentials{session_.options.anonymous_user, session_.options.anonymous_password};
-    const bool direct = peer_.owner && method.mechanism == kDirectMechanism;
+    const bool direct = session_.peer.owner && method.mechanism == kDirectMechanism;
     const Bytes direct_name = direct ? method.response.substr(0, method.response.find('\0')) : "";
     const bool direct_user = !direct_name.empty();
     const auto renounces = [&](ByteView tag) {
@@ -128,7 +128,7 @@ void Connection::on_start_ok(amqp::ConnectionStartOk&& method) {
     if (direct)
         credentials = Credentials{direct_user ? direct_name : Bytes(kDirectUser), {}};
     else if (external)
-        credentials = Credentials{peer_.tls->login, {}};
+        credentials = Credentials{session_.peer.tls->login, {}};
     else if (method.mechanism != "ANONYMOUS")
         credentials = parse_credentials(method.mechanism, method.response);
     client_properties_ = std::move(method.client_properties);
@@ -140,27 +140,20 @@ void Connection::on_start_ok(amqp::ConnectionStartOk&& method) {
         return error.code == ReplyCode::access_refused ? refuse_login(error.text)
                                                        : refuse_handshake(error);
     }
-    session_.user = credentials->user;
-    if (external && session_.user.empty()) return refuse_login(peer_.tls->login_fault);
-    Login login{session_.id, {}};
-    LoginRequest& request = *login.request;
+    if (external && credentials->user.empty()) return refuse_login(session_.peer.tls->login_fault);
+    LoginRequest request;
     request.user = std::move(credentials->user);
     request.password = std::move(credentials->password);
     request.mechanism = mechanism_;
     request.protocol = kAmqpProtocol;
     request.traits.family = "amqp";
-    request.peer = peer_.address;
-    request.local = peer_.local_address;
-    request.loopback = peer_.loopback;
-    request.owner = peer_.owner && !direct_user;
+    request.owner = session_.peer.owner && !direct_user;
     request.by_certificate = external || direct_user;
     // No backend is asked for a link, because one might know another user of the same name.
     if (direct_user) request.principal = Principal{request.user};
     request.renounces_impersonator = renounces(kImpersonatorTag);
     request.renounces_monitoring = renounces(kMonitoringTag);
-    request.stats = session_.stats;
-    session_.commands.emplace_back(std::move(login));
-    in_core_ = InCore::session;
+    session_.log_in(std::move(request));
     state_ = State::authenticating;
 }
 
@@ -168,22 +161,23 @@ void Connection::on_update_secret(amqp::ConnectionUpdateSecret&& method) {
     if (!is_renewable_) return send(amqp::ConnectionUpdateSecretOk{});
     if (std::exchange(is_renewing_, true))
         return fail(renewal_error("Secret update failed: the previous one has no reply yet"));
-    Login login{session_.id, {}};
-    login.request->user = session_.user;
+    Login login{session_.core.id(), {}};
+    login.request->user = session_.core.user();
     login.request->password = std::move(method.new_secret);
-    login.request->loopback = peer_.loopback;
+    login.request->loopback = session_.peer.loopback;
     login.request->is_renewal = true;
-    session_.commands.emplace_back(std::move(login));
+    session_.core.submit(std::move(login));
 }
 
 void Connection::apply_renewal(const LoginDecided& decided) {
     if (!decided.accepted) {
         log(LogLevel::warning,
             fmt::format(
-                "new secret of user '{}' refused: {}", log_text(session_.user), *decided.reason));
+                "new secret of user '{}' refused: {}",
+                log_text(session_.core.user()),
+                *decided.reason));
         return fail(renewal_error("Secret update failed"));
     }
-    session_.impersonator = decided.impersonator;
     if (state_ == State::running) send(amqp::ConnectionUpdateSecretOk{});
 }
 
@@ -191,8 +185,6 @@ void Connection::apply(const LoginDecided& decided) {
     if (std::exchange(is_renewing_, false)) return apply_renewal(decided);
     if (state_ != State::authenticating) return;
     if (!decided.accepted) return refuse_login(*decided.reason);
-    if (!decided.user->empty()) session_.user = *decided.user;
-    session_.impersonator = decided.impersonator;
     is_renewable_ = decided.is_renewable;
     const SessionOptions& options = session_.options;
     session_.send(
@@ -205,7 +197,7 @@ void Connection::refuse_login(ByteView reason) {
     log(LogLevel::warning,
         fmt::format(
             "login of user '{}' by {} refused: {}",
-            log_text(loggable_user(session_.user)),
+            log_text(loggable_user(session_.core.user())),
             mechanism_,
             reason));
     if (!session_.capabilities.authentication_failure_close)
@@ -222,7 +214,7 @@ void Connection::refuse_login(ByteView reason) {
     close.reply_text = error.reply_text();
     send(close);
     state_ = State::closing_by_broker;
-    deadline_ = now_ + session_.options.login_failure_delay;
+    session_.deadline = now() + session_.options.login_failure_delay;
     resume();
 }
 
@@ -244,10 +236,11 @@ void Connection::on_tune_ok(const amqp::ConnectionTuneOk& method) {
             amqp::ConnectionTuneOk::kMethodId});
     constexpr std::uint32_t kNoLimit = std::numeric_limits<std::int32_t>::max();
     session_.frame_max = method.frame_max == 0 ? kNoLimit : method.frame_max;
-    decoder_.set_frame_max(std::max(session_.frame_max, peer_.owner ? kTrustedFrameMax : 0));
+    decoder_.set_frame_max(
+        std::max(session_.frame_max, session_.peer.owner ? kTrustedFrameMax : 0));
     channel_max_ = method.channel_max;
     heartbeat_s_ = method.heartbeat;
-    heartbeat_.start(heartbeat_s_, now_);
+    heartbeat_.start(heartbeat_s_, now());
     state_ = State::awaiting_open;
 }
 
@@ -260,16 +253,13 @@ void Connection::on_open(amqp::ConnectionOpen&& method) {
             amqp::ConnectionOpen::kMethodId});
     }
     log(LogLevel::info,
-        joined({"user '", session_.user, "' opens vhost '", method.virtual_host, "'"}));
-    session_.commands.emplace_back(OpenVhost{
-        session_.id,
-        VhostRequest{
-            std::move(method.virtual_host),
-            std::exchange(client_properties_, {}),
-            channel_max_,
-            session_.frame_max,
-            heartbeat_s_,
-            peer_.tls}});
+        joined({"user '", session_.core.user(), "' opens vhost '", method.virtual_host, "'"}));
+    session_.open_vhost(
+        {std::move(method.virtual_host),
+         std::exchange(client_properties_, {}),
+         channel_max_,
+         session_.frame_max,
+         heartbeat_s_});
     state_ = State::opening;
 }
 
@@ -277,8 +267,6 @@ void Connection::apply(const VhostOpened&) {
     if (state_ != State::opening) return;
     session_.send(0, amqp::ConnectionOpenOk{});
     state_ = State::running;
-    peer_.admission.reset();
-    deadline_.reset();
     resume();
 }
 

@@ -2,14 +2,9 @@
 #pragma once
 
 #include "broker/amqp/confirm_tracker.h"
-#include "broker/core/api/command.h"
-#include "broker/session/body_budget.h"
-#include "broker/session/output_buffer.h"
-#include "broker/session/pending_deliveries.h"
-#include "broker/session/session_options.h"
+#include "broker/session/socket_session.h"
 #include "protocol/amqp/method.h"
 #include "protocol/amqp/method_frame.h"
-#include "protocol/base/random.h"
 
 #include <cstdint>
 #include <memory>
@@ -39,30 +34,14 @@ inline Bytes joined(std::initializer_list<ByteView> parts) {
 }
 
 /// Owned by the connection; one lane's thread.
-struct SessionContext {
-    SessionId id;
-    const SessionOptions& options;
-    MessagePool& pool;
-    Random& random;
-    /// To the core.
-    CommandBatch& commands;
-    /// To the socket.
-    OutputBuffer output;
-    PendingDeliveries pending;
-    /// Of bodies that have come in part.
-    BodyShare bodies{options.bodies};
+struct SessionContext : SocketContext {
+    using SocketContext::SocketContext;
+
     std::uint32_t frame_max = amqp::kFrameMaxLowest;
     std::uint64_t max_message_size = options.max_message_size;
-    Bytes user;
-    /// Its messages may name another user.
-    bool impersonator = false;
-    /// The core answers channel.open.
-    bool channels_limited = false;
     ClientCapabilities capabilities;
     /// It wants_more_to_read, and got a delivery or settled one in this turn.
     bool wake_ups_begin = false;
-    /// The core reads it too.
-    std::shared_ptr<ConnectionStats> stats = std::make_shared<ConnectionStats>();
     /// Memory to work in; empty between two uses.
     std::vector<ConfirmFrame> confirm_frames;
 

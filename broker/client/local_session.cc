@@ -1,7 +1,5 @@
 #include "broker/client/local_session.h"
 
-#include "broker/core/message/expiration.h"
-#include "broker/core/message/publish_check.h"
 #include "protocol/base/log_text.h"
 
 #include <fmt/format.h>
@@ -23,10 +21,9 @@ Error error_of_core(const amqp::AmqpError& error) {
 LocalSession::LocalSession(
     const broker::SessionParts& parts, const broker::LaneContext& lane, LocalAccount account,
     std::shared_ptr<LocalLink> link)
-    : id_(parts.id),
+    : core_(parts.id, parts.commands),
       options_(parts.options),
       pool_(parts.pool),
-      commands_(parts.commands),
       log_(parts.log),
       lane_(lane),
       account_(std::move(account)),
@@ -40,10 +37,10 @@ LocalSession::LocalSession(
     login.protocol = broker::kAmqpProtocol;
     login.traits.family = "amqp";
     // The number takes the place of a port, and makes the connection's name unique.
-    login.peer = fmt::format("in-process:{}", id_.epoch);
+    login.peer = fmt::format("in-process:{}", core_.id().epoch);
     login.local = "in-process:0";
     login.loopback = true;
-    commands_.emplace_back(broker::Login{id_, std::move(login)});
+    core_.log_in(std::move(login));
     if (!link_->events) close();
 }
 
@@ -52,7 +49,7 @@ std::uint16_t LocalSession::channel_max() const {
 }
 
 bool LocalSession::can_publish() {
-    if (is_throttled_ || is_resting_) return false;
+    if (core_.is_throttled() || is_resting_) return false;
     // After as much as one read from a socket brings, the core gets its chance to throttle.
     if (burst_bytes_ <= std::min(broker::LaneContext::kReadBytes, lane_.core.read_bytes_max()))
         return true;
@@ -81,23 +78,21 @@ Result<void> LocalSession::check(const Outgoing& message) const {
             fmt::format("the properties do not fit a frame of {} bytes", options_.frame_max));
     amqp::PropertiesScan scan;
     if (!amqp::scan_properties(message.properties, scan)) return invalid("malformed properties");
-    const auto checked = broker::check_publish_properties(scan, account_.user, is_impersonator_);
+    const auto checked =
+        broker::check_publish_properties(scan, core_.sender(options_.compatibility));
     if (checked.has_error()) return error_of_core(checked.error());
     return {};
 }
 
 LocalSession::ChannelState* LocalSession::opened(std::uint16_t number) {
-    if (is_closing_) return nullptr;
-    const auto [found, is_new] = channels_.try_emplace(number);
-    if (is_new)
-        commands_.emplace_back(broker::OpenChannel{id_, ChannelId(number), has_channel_limit_});
-    return found->second.is_closing ? nullptr : &found->second;
+    const ChannelId id(number);
+    if (!core_.is_active() || core_.unanswered_closes(id) > 0) return nullptr;
+    if (!core_.is_open(id)) core_.open_channel(id, true);
+    return &channels_[number];
 }
 
 LocalSession::ChannelState* LocalSession::listening(ChannelId id) {
-    const auto found = channels_.find(id.value());
-    if (found == channels_.end() || found->second.is_closing || is_closing_) return nullptr;
-    return &found->second;
+    return core_.is_active() && core_.is_open(id) ? &channels_[id.value()] : nullptr;
 }
 
 void LocalSession::call(std::uint16_t number, amqp::Method method) {
@@ -107,20 +102,18 @@ void LocalSession::call(std::uint16_t number, amqp::Method method) {
     if (auto* const consume = std::get_if<amqp::BasicConsume>(&method)) {
         channel->slot = kConsumerSlot;
         channel->is_consuming = true;
-        commands_.emplace_back(broker::Consume{
-            id_, id, kConsumerSlot, std::make_unique<amqp::BasicConsume>(std::move(*consume))});
+        core_.consume(id, kConsumerSlot, std::move(*consume));
     } else if (const auto* const ending = std::get_if<amqp::BasicCancel>(&method)) {
         cancel(id, *channel, ending->consumer_tag);
     } else {
         channel->is_confirming |= std::holds_alternative<amqp::ConfirmSelect>(method);
-        commands_.emplace_back(
-            broker::Perform{id_, id, std::make_unique<amqp::Method>(std::move(method))});
+        core_.perform(id, std::move(method));
     }
 }
 
 void LocalSession::cancel(ChannelId id, ChannelState& channel, const Bytes& tag) {
     const broker::ConsumerSlot slot = std::exchange(channel.is_consuming, false) ? channel.slot : 0;
-    commands_.emplace_back(broker::Cancel{id_, id, slot, channel.delivered, tag, false, true});
+    core_.submit(broker::Cancel{core_.id(), id, slot, channel.delivered, tag, false, true});
 }
 
 void LocalSession::publish(std::uint16_t number, const Outgoing& message) {
@@ -128,21 +121,19 @@ void LocalSession::publish(std::uint16_t number, const Outgoing& message) {
     if (!channel) return;
     amqp::PropertiesScan scan;
     amqp::scan_properties(message.properties, scan);
-    broker::MessageParts parts{
+    const broker::MessageHead head{
         ShortView::asserted(message.exchange),
         ShortView::asserted(message.routing_key),
         message.properties,
-        message.body.size(),
-        scan.priority,
-        scan.persistent()};
-    if (scan.has(amqp::property::kExpiration))
-        parts.expiration_ms = std::get<std::uint64_t>(broker::parse_expiration(scan.expiration));
-    broker::MessagePtr built = broker::MessageBuilder::build(pool_, parts, message.body);
+        scan};
+    // The caller has used check().
+    broker::MessagePtr built =
+        broker::build_checked(pool_, core_.sender(options_.compatibility), head, message.body)
+            .value();
     burst_bytes_ += built->charge();
     if (lane_.on_read) lane_.on_read(built->charge());
     const std::uint64_t seqno = channel->is_confirming ? ++channel->published : 0;
-    commands_.emplace_back(broker::Publish{
-        id_, ChannelId(number), message.mandatory, seqno, std::move(built), nullptr});
+    core_.publish(ChannelId(number), seqno, std::move(built), message.mandatory);
 }
 
 void LocalSession::settle(std::uint16_t number, std::uint64_t tag, Verdict verdict) {
@@ -150,34 +141,22 @@ void LocalSession::settle(std::uint16_t number, std::uint64_t tag, Verdict verdi
     const ChannelState* const channel = listening(id);
     if (!channel) return;
     using broker::Outcome;
-    // Consecutive acks share one command.
-    auto* const last = commands_.empty() ? nullptr : std::get_if<broker::Settle>(&commands_.back());
-    if (last && verdict == Verdict::ack && last->outcome == Outcome::ack && last->session == id_ &&
-        last->channel == id && last->first + last->count == tag - 1) {
-        ++last->count;
-        return;
-    }
     const Outcome otherwise = verdict == Verdict::discard ? Outcome::discard : Outcome::requeue;
     const Outcome outcome = verdict == Verdict::ack ? Outcome::ack : otherwise;
-    commands_.emplace_back(
-        broker::Settle{id_, id, channel->slot, outcome, tag - 1, 1, verdict == Verdict::retry});
+    core_.settle(id, {channel->slot, tag - 1, 1}, outcome, verdict == Verdict::retry);
 }
 
 void LocalSession::close_channel(std::uint16_t number) {
     ChannelState* const channel = opened(number);
-    if (!channel) return;
-    channel->is_closing = true;
     const ChannelId id(number);
-    commands_.emplace_back(
-        broker::CloseChannel{id_, id, {{id, channel->slot, channel->delivered}}});
+    if (channel) core_.close_channel(id, {{id, channel->slot, channel->delivered}});
 }
 
 void LocalSession::close() {
-    if (std::exchange(is_closing_, true)) return;
-    broker::CloseSession command{id_, {}};
+    std::vector<broker::SlotProgress> progress;
     for (const auto& [number, channel] : channels_)
-        command.progress.push_back({ChannelId(number), channel.slot, channel.delivered});
-    commands_.emplace_back(std::move(command));
+        progress.push_back({ChannelId(number), channel.slot, channel.delivered});
+    core_.close(std::move(progress));
 }
 
 void LocalSession::fail(Error error) {
@@ -192,8 +171,8 @@ void LocalSession::on_socket_closed(Time) {
 
 void LocalSession::close_with(ChannelId id, const amqp::AmqpError& error) {
     ChannelState* const channel = listening(id);
-    if (is_closing_ || (id != ChannelId(0) && !channel)) return;
-    if (options_.on_error) options_.on_error(id_, id.value(), error);
+    if (!core_.is_active() || (id != ChannelId(0) && !channel)) return;
+    if (options_.on_error) options_.on_error(core_.id(), id.value(), error);
     if (!channel) return fail(error_of_core(error));
     channel->failure = error_of_core(error);
     close_channel(id.value());
@@ -210,22 +189,17 @@ bool LocalSession::skip_delivery(const broker::Deliver& delivery) {
     ChannelState* const channel = listening(delivery.channel);
     if (!channel || delivery.index != channel->delivered) return false;
     ++channel->delivered;
-    taken_bytes_ += delivery.message->charge();
+    core_.observe(delivery);
     return true;
 }
 
 std::size_t LocalSession::on_effects(std::span<broker::LaneEffect> effects, Time) {
+    core_.observe(effects.front());
     std::visit([this](auto& one) { apply(one); }, effects.front());
     return 1;
 }
 
-void LocalSession::end_of_turn(Time) {
-    if (is_closing_ || taken_bytes_ < broker::kDeliveryWindowBytes / 4) return;
-    commands_.emplace_back(broker::DeliveriesTaken{id_, std::exchange(taken_bytes_, 0)});
-}
-
 void LocalSession::apply(broker::Deliver& delivery) {
-    taken_bytes_ += delivery.message->charge();
     ChannelState* const channel = listening(delivery.channel);
     if (!channel) return;
     channel->delivered = delivery.index + 1;
@@ -270,14 +244,15 @@ void LocalSession::apply(const broker::ReturnMessage& returned) {
 }
 
 void LocalSession::apply(const broker::ChannelFailed& failed) {
-    if (!listening(failed.channel)) return;
-    channels_.erase(failed.channel.value());
+    if (!core_.is_active() || core_.unanswered_closes(failed.channel) > 0) return;
+    if (channels_.erase(failed.channel.value()) == 0) return;
     link_->events->on_closed(failed.channel.value(), error_of_core(*failed.error));
 }
 
 void LocalSession::apply(const broker::ChannelClosed& closed) {
     const auto channel = channels_.extract(closed.channel.value());
-    if (channel && !is_closing_) link_->events->on_closed(channel.key(), channel.mapped().failure);
+    if (channel && core_.is_active())
+        link_->events->on_closed(channel.key(), channel.mapped().failure);
 }
 
 void LocalSession::apply(const broker::ConsumerCancelled& cancelled) {
@@ -287,39 +262,34 @@ void LocalSession::apply(const broker::ConsumerCancelled& cancelled) {
 }
 
 void LocalSession::apply(const broker::LoginDecided& decided) {
-    if (is_closing_) return;
+    if (!core_.is_active()) return;
     if (!decided.accepted) {
         const std::string text =
             fmt::format("login of user '{}' refused: {}", log_text(account_.user), *decided.reason);
-        log_.log(LogLevel::warning, "connection in-process:{}: {}", id_.epoch, text);
+        log_.log(LogLevel::warning, "connection in-process:{}: {}", core_.id().epoch, text);
         return fail({text, ErrorCode::access_refused});
     }
-    if (!decided.user->empty()) account_.user = *decided.user;
-    is_impersonator_ = decided.impersonator;
     amqp::Table properties;
     properties.add_string("product", "leveret");
     if (!account_.name.empty()) properties.add_string("connection_name", account_.name);
-    commands_.emplace_back(broker::OpenVhost{
-        id_, broker::VhostRequest{account_.vhost, std::move(properties), channel_max(), 0, 0}});
+    core_.open_vhost({account_.vhost, std::move(properties), channel_max(), 0, 0});
 }
 
 void LocalSession::apply(const broker::VhostOpened&) {
-    if (!is_closing_) link_->events->on_open();
+    if (core_.is_active()) link_->events->on_open();
 }
 
 void LocalSession::apply(const broker::SessionFailed& failed) {
-    if (!is_closing_) fail(error_of_core(*failed.error));
+    if (core_.is_active()) fail(error_of_core(*failed.error));
 }
 
 void LocalSession::apply(const broker::SessionClosed& closed) {
-    is_done_ = true;
     if (closed.denial) return fail({closed.denial, ErrorCode::disconnected});
     if (auto* const events = std::exchange(link_->events, nullptr)) events->on_end(std::nullopt);
 }
 
 void LocalSession::apply(const broker::Throttle& throttle) {
-    is_throttled_ = throttle.on;
-    if (!is_throttled_ && !is_closing_) link_->events->on_writable();
+    if (!throttle.on && core_.is_active()) link_->events->on_writable();
 }
 
 }  // namespace lvt::api

@@ -4,6 +4,7 @@
 
 #include "broker/client/transport.h"
 #include "broker/net/lanes/connection_driver.h"
+#include "broker/session/core_client.h"
 
 #include <map>
 
@@ -37,7 +38,7 @@ public:
     // These members implement Transport.
     std::uint16_t channel_max() const;
     bool can_publish();
-    ByteView blocked_reason() const { return blocked_reason_; }
+    ByteView blocked_reason() const { return core_.blocked_reason(); }
     Result<void> check(const Outgoing& message) const;
     void call(std::uint16_t number, amqp::Method method);
     void publish(std::uint16_t number, const Outgoing& message);
@@ -46,13 +47,13 @@ public:
     void close();
 
     std::size_t on_effects(std::span<broker::LaneEffect> effects, Time now) override;
-    void end_of_turn(Time now) override;
+    void end_of_turn(Time) override { core_.end_of_turn(); }
     void on_socket_closed(Time now) override;
-    bool done() const override { return is_done_; }
+    bool done() const override { return !core_.is_known(); }
     void close_with(broker::ChannelId id, const amqp::AmqpError& error) override;
     void cancel_consumer(broker::ChannelId id, const Bytes& tag) override;
     bool skip_delivery(const broker::Deliver& delivery) override;
-    bool is_closing_by_client() const override { return is_closing_ && link_->events; }
+    bool is_closing_by_client() const override { return !core_.is_active() && link_->events; }
 
     // There are no bytes and no timers.
     void on_bytes(ByteView, Time) override {}
@@ -75,8 +76,7 @@ private:
         unsigned injected_cancels = 0;
         bool is_confirming = false;
         std::uint64_t published = 0;
-        /// CloseChannel awaits its reply, after which `failure` is reported.
-        bool is_closing = false;
+        /// This is reported when the core has closed the channel.
         std::optional<Error> failure;
     };
 
@@ -98,14 +98,13 @@ private:
     void apply(const broker::VhostOpened& opened);
     void apply(const broker::SessionFailed& failed);
     void apply(const broker::SessionClosed& closed);
-    void apply(const broker::LimitChannels& limit) { has_channel_limit_ = limit.on; }
     void apply(const broker::Throttle& throttle);
-    void apply(const broker::Blocked& blocked) { blocked_reason_ = blocked.reason; }
+    template <class Effect>
+    void apply(const Effect& /*effect*/) {}
 
-    const broker::SessionId id_;
+    broker::CoreClient core_;
     const broker::SessionOptions& options_;
     broker::MessagePool& pool_;
-    broker::CommandBatch& commands_;
     LogSink& log_;
     const broker::LaneContext& lane_;
     LocalAccount account_;
@@ -114,15 +113,7 @@ private:
     std::map<std::uint16_t, ChannelState> channels_;
     /// The bytes that were published since the client last gave way to the lane's other work.
     std::size_t burst_bytes_ = 0;
-    /// The bytes of deliveries that the core has not been told of.
-    std::uint64_t taken_bytes_ = 0;
-    ByteView blocked_reason_;
-    bool is_impersonator_ = false;
-    bool has_channel_limit_ = false;
-    bool is_throttled_ = false;
     bool is_resting_ = false;
-    bool is_closing_ = false;
-    bool is_done_ = false;
 };
 
 }  // namespace lvt::api

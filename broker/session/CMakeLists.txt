@@ -4,9 +4,11 @@ leveret_library(leveret_session
         amqp_call.cc
         amqp_caller.cc
         body_budget.cc
+        core_client.cc
         core_session.cc
         output_buffer.cc
         sasl.cc
         session_options.cc
+        socket_session.cc
         tag_map.cc
     LIBRARIES leveret_core)

@@ -27,6 +27,9 @@ public:
 
     void add(std::uint64_t bytes);
     void remove(std::uint64_t bytes);
+    void set(std::uint64_t bytes) {
+        if (bytes != bytes_) bytes > bytes_ ? add(bytes - bytes_) : remove(bytes_ - bytes);
+    }
     /// False where its socket must wait. on_room tells when to ask again.
     bool may_read() { return bytes_ == 0 || asks_to_read(); }
     /// It had its turn and did not use it.

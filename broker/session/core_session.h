@@ -4,7 +4,7 @@
 // and submitted as a batch of their own.
 #pragma once
 
-#include "broker/core/api/effect.h"
+#include "broker/session/core_client.h"
 
 #include <functional>
 #include <map>
@@ -66,16 +66,22 @@ public:
     ChannelId open(ChannelUser& user) { return open({std::shared_ptr<void>(), &user}); }
     void close(ChannelId channel, std::vector<SlotProgress> progress = {});
 
-    void perform(ChannelId channel, amqp::Method method);
+    void perform(ChannelId channel, amqp::Method method) {
+        core_.perform(channel, std::move(method));
+    }
     void publish(
-        ChannelId channel, std::uint64_t seqno, MessagePtr message, bool mandatory = false);
+        ChannelId channel, std::uint64_t seqno, MessagePtr message, bool mandatory = false) {
+        core_.publish(channel, seqno, std::move(message), mandatory);
+    }
     /// See PublishOnce.
     void publish_once(ChannelId channel, std::uint64_t seqno, DeduplicatedSend send);
     void consume(ChannelId channel, ConsumerSlot slot, const Bytes& queue);
     /// Deliveries from `encoded` on are requeued as if they had never been sent. Without `encoded`,
     /// the consumer first gets all that the queue has for it. The reply is basic.cancel-ok.
     void cancel(ChannelId channel, ConsumerSlot slot, std::optional<DeliveryIndex> encoded);
-    void settle(ChannelId channel, ConsumerSlot slot, DeliveryIndex index, Outcome outcome);
+    void settle(ChannelId channel, ConsumerSlot slot, DeliveryIndex index, Outcome outcome) {
+        core_.settle(channel, {slot, index, 1}, outcome);
+    }
     /// The reply is on_confirm() with `number`, once the leases are durable.
     void lease(ChannelId channel, std::uint64_t number, std::vector<LeasedMessage> messages);
     /// Delivers the messages that clients have held since before the restart to `slot`, which must
@@ -98,11 +104,11 @@ public:
     void on_effects(EffectBatch& batch);
 
     /// Returns true while a memory or disk alarm blocks publishes.
-    bool is_blocked() const { return blocked_; }
+    bool is_blocked() const { return !core_.blocked_reason().empty(); }
     /// The session is not open, and the core has confirmed the end of all its logins.
-    bool has_ended() const { return !open_ && ending_slots_.empty(); }
+    bool has_ended() const { return !core_.is_active() && ending_slots_.empty(); }
     MessagePool& pool() { return pool_; }
-    SessionId id() const { return id_; }
+    SessionId id() const { return core_.id(); }
 
 private:
     void begin();
@@ -115,13 +121,9 @@ private:
     const std::uint32_t first_slot_;
     MessagePool pool_;
     CommandBatch batch_;
-    SessionId id_;
-    bool open_ = false;
-    bool blocked_ = false;
-    std::uint64_t taken_bytes_ = 0;
+    /// Each login has a new one.
+    CoreClient core_;
     std::map<ChannelId, std::shared_ptr<ChannelUser>> users_;
-    /// The channels whose close the core has not answered yet.
-    std::set<ChannelId> closing_;
     std::uint16_t last_channel_ = 0;
     /// The slots of earlier logins whose close the core has not answered yet.
     std::set<std::uint32_t> ending_slots_;

@@ -15,46 +15,46 @@ class PendingDeliveries {
 public:
     bool empty() const { return ring_.empty(); }
     std::size_t size() const { return ring_.size(); }
-    void push(Deliver&& delivery) { ring_.push_back(std::move(delivery)); }
-    Deliver pop() { return ring_.pop_front(); }
+    /// Returns the sum of their Message::charge().
+    std::uint64_t bytes() const { return bytes_; }
+    void push(Deliver&& delivery) {
+        bytes_ += delivery.message->charge();
+        ring_.push_back(std::move(delivery));
+    }
+    Deliver pop() {
+        bytes_ -= ring_.front().message->charge();
+        return ring_.pop_front();
+    }
     const Deliver& front() const { return ring_.front(); }
 
     /// Takes out those of one slot, in order.
     std::vector<Deliver> take_slot(ChannelId channel, ConsumerSlot slot) {
         return take_if([&](const Deliver& d) { return d.channel == channel && d.slot == slot; });
     }
-    void drop_slot(ChannelId channel, ConsumerSlot slot) { count_taken(take_slot(channel, slot)); }
+    void drop_slot(ChannelId channel, ConsumerSlot slot) { take_slot(channel, slot); }
     void drop_channel(ChannelId channel) {
-        if (!empty()) count_taken(take_if([&](const Deliver& d) { return d.channel == channel; }));
+        if (!empty()) take_if([&](const Deliver& d) { return d.channel == channel; });
     }
     void drop_all() {
-        while (!empty()) count_taken(pop());
+        while (!empty()) pop();
     }
-
-    /// It is not pending any more, or never was: its octets may be given back to the core.
-    void count_taken(const Deliver& delivery) { taken_bytes_ += delivery.message->charge(); }
-    std::uint64_t taken_bytes() const { return taken_bytes_; }
-    void reset_taken_bytes() { taken_bytes_ = 0; }
 
 private:
     template <class Predicate>
     std::vector<Deliver> take_if(Predicate&& predicate) {
         std::vector<Deliver> out;
         for (std::size_t left = ring_.size(); left > 0; --left) {
-            Deliver delivery = ring_.pop_front();
+            Deliver delivery = pop();
             if (predicate(std::as_const(delivery)))
                 out.push_back(std::move(delivery));
             else
-                ring_.push_back(std::move(delivery));
+                push(std::move(delivery));
         }
         return out;
     }
-    void count_taken(const std::vector<Deliver>& deliveries) {
-        for (const Deliver& delivery : deliveries) count_taken(delivery);
-    }
 
     Ring<Deliver> ring_;
-    std::uint64_t taken_bytes_ = 0;
+    std::uint64_t bytes_ = 0;
 };
 
 }  // namespace lvt::broker

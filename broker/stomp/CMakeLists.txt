@@ -1,12 +1,14 @@
 # STOMP without its socket: frames become commands for the core, and effects become frames.
 leveret_library(leveret_stomp
     SOURCES
+        context.cc
         destination.cc
         message_headers.cc
         queue_headers.cc
         receipts.cc
         session.cc
-        session_consume.cc
         session_login.cc
         session_publish.cc
+        subscriptions.cc
+        transactions.cc
     LIBRARIES leveret_stomp_codec leveret_session OpenSSL::Crypto)

@@ -43,10 +43,10 @@ std::optional<Bytes> basic_credentials(ByteView header) {
 
 }  // namespace
 
-Session::Done Session::connect(const Frame& frame) {
+Done Session::connect(const Frame& frame) {
     const auto minor = common_minor_version(frame.find("accept-version").value_or("1.0"));
     if (!minor) return Problem{"Version mismatch", "Supported versions are 1.0,1.1,1.2\n"};
-    minor_version_ = *minor;
+    context_.minor_version = *minor;
     const ByteView beats = frame.find("heart-beat").value_or("0,0");
     const std::size_t comma = beats.find(',');
     const auto receive = heartbeat_interval(beats.substr(0, comma));
@@ -56,37 +56,30 @@ Session::Done Session::connect(const Frame& frame) {
     heartbeats_.send = *send;
     heartbeats_.receive = *receive;
     LoginRequest login = credentials_of(frame);
-    login.peer = parts_.peer.address;
-    login.local = parts_.peer.local_address;
-    login.loopback = parts_.peer.loopback;
-    login.stats = stats_;
-    login.protocol = kWebProtocols.at(*minor).substr(parts_.peer.is_websocket ? 0 : 4);
+    login.protocol = kWebProtocols.at(*minor).substr(context_.peer.is_websocket ? 0 : 4);
     login.traits.family = "stomp";
-    user_ = login.user;
-    vhost_ = connect_header(frame, "host").value_or(config_.default_vhost);
-    Bytes().swap(parts_.peer.authorization);
-    submit(Login{parts_.id, std::move(login)});
-    in_core_ = true;
+    vhost_ = connect_header(frame, "host").value_or(context_.config.default_vhost);
+    context_.log_in(std::move(login));
     state_ = State::logging_in;
     return {};
 }
 
 std::optional<ByteView> Session::connect_header(const Frame& frame, ByteView name) const {
     const std::optional<ByteView> value = frame.find(name);
-    if (!value || minor_version_ > 0) return value;
+    if (!value || context_.minor_version > 0) return value;
     return value->substr(std::min(value->size(), value->find_first_not_of(' ')));
 }
 
 LoginRequest Session::credentials_of(const Frame& frame) const {
-    const PeerInfo& peer = parts_.peer;
-    LoginRequest login{config_.default_user, config_.default_password, "PLAIN"};
+    const PeerInfo& peer = context_.peer;
+    LoginRequest login{context_.config.default_user, context_.config.default_password, "PLAIN"};
     const std::optional<ByteView> user = connect_header(frame, "login");
     const auto basic =
-        config_.web_uses_http_auth ? basic_credentials(peer.authorization) : std::nullopt;
+        context_.config.web_uses_http_auth ? basic_credentials(peer.authorization) : std::nullopt;
     if (basic) {
         login.user = basic->substr(0, basic->find(':'));
         login.password = basic->substr(login.user.size() + 1);
-    } else if (!user && config_.certificate_login && peer.tls && !peer.tls->login.empty()) {
+    } else if (!user && context_.config.certificate_login && peer.tls && !peer.tls->login.empty()) {
         login = {peer.tls->login, {}, "EXTERNAL"};
         login.by_certificate = true;
     } else {
@@ -100,38 +93,36 @@ void Session::apply(const LoginDecided& decided) {
     if (state_ != State::logging_in) return;
     if (!decided.accepted)
         return refuse_login(
-            fmt::format("Access refused for user '{}'", loggable_user(user_)), *decided.reason);
-    if (!decided.user->empty()) user_ = *decided.user;
-    is_impersonator_ = decided.impersonator;
-    name_ = "session-" + parts_.random.name();
+            fmt::format("Access refused for user '{}'", loggable_user(context_.core.user())),
+            *decided.reason);
+    context_.name = "session-" + context_.random.name();
     VhostRequest vhost{vhost_};
-    vhost.client_properties.add_string("product", "STOMP client").add_string("session_id", name_);
+    vhost.client_properties.add_string("product", "STOMP client")
+        .add_string("session_id", context_.name);
     const auto seconds = std::max(heartbeats_.send, heartbeats_.receive).count() / 1000;
     vhost.heartbeat_s = static_cast<std::uint16_t>(std::min<std::int64_t>(seconds, UINT16_MAX));
-    vhost.tls = parts_.peer.tls;
-    submit(OpenVhost{parts_.id, std::move(vhost)});
+    context_.open_vhost(std::move(vhost));
 }
 
 void Session::apply(const VhostOpened& /*opened*/) {
     if (state_ != State::logging_in) return;
-    log(LogLevel::info, fmt::format("user '{}' opens vhost '{}'", user_, vhost_));
-    parts_.peer.admission.reset();
-    deadline_.reset();
-    heartbeats_.last_sent = heartbeats_.last_received = heartbeats_.last_checked = now_;
-    submit(OpenChannel{parts_.id, kChannel});
-    request(amqp::ConfirmSelect{});
+    context_.write_log(
+        LogLevel::info, fmt::format("user '{}' opens vhost '{}'", context_.core.user(), vhost_));
+    heartbeats_.last_sent = heartbeats_.last_received = heartbeats_.last_checked = now();
+    context_.core.open_channel(kChannel);
+    context_.request(amqp::ConfirmSelect{});
     if (!is_implicit_) {
-        const SessionOptions& options = parts_.options;
+        const SessionOptions& options = context_.options;
         Bytes head = "CONNECTED\n";
-        if (!config_.hides_server)
+        if (!context_.config.hides_server)
             append_header(head, "server", options.product + '/' + options.version);
         head += fmt::format(
             "session:{}\nheart-beat:{},{}\nversion:1.{}\n\n",
-            name_,
+            context_.name,
             heartbeats_.send.count(),
             heartbeats_.receive.count(),
-            minor_version_);
-        send_frame(head);
+            context_.minor_version);
+        context_.send_frame(head);
     }
     state_ = State::running;
     resume();
@@ -139,10 +130,11 @@ void Session::apply(const VhostOpened& /*opened*/) {
 
 /// A connection gets one attempt, and holds its admission for the delay, as in AMQP.
 void Session::refuse_login(Bytes detail, ByteView reason) {
-    log(LogLevel::warning,
-        fmt::format("login of user '{}' refused: {}", loggable_user(user_), reason));
-    send_error({"Bad CONNECT", std::move(detail)});
-    end(parts_.options.login_failure_delay);
+    context_.write_log(
+        LogLevel::warning,
+        fmt::format("login of user '{}' refused: {}", loggable_user(context_.core.user()), reason));
+    context_.send_error({"Bad CONNECT", std::move(detail)});
+    end(context_.options.login_failure_delay);
 }
 
 }  // namespace lvt::broker::stomp

@@ -32,7 +32,7 @@ BROKER_SEES = {
     "net": {"session", "core", "auth", "config", "metrics"},
     "http": {"net", "core", "auth", "config", "metrics"},
     "links": {"amqp_client", "net", "core", "auth", "config"},
-    "client": {"amqp_client", "net", "core"},
+    "client": {"amqp_client", "session", "net", "core"},
     "management": {"links", "amqp_client", "session", "http", "core", "auth", "config", "metrics"},
     "sqs": {"session", "http", "core", "auth", "config", "metrics"},
     "logins": {"net", "core", "auth", "config"},

@@ -1,7 +1,5 @@
 #include "broker/core/message/publish_check.h"
 
-#include "broker/core/message/expiration.h"
-
 #include <fmt/format.h>
 
 namespace lvt::broker {
@@ -23,15 +21,18 @@ amqp::AmqpError unknown_mode(const amqp::PropertiesScan& scan) {
 
 }  // namespace
 
-amqp::AmqpResult<void> check_each_property(
-    const amqp::PropertiesScan& scan, ByteView user, bool impersonator, bool any_delivery_mode) {
-    if (scan.has(amqp::property::kUserId) && scan.user_id != user && !impersonator) {
+amqp::AmqpResult<void> check_each_property(const amqp::PropertiesScan& scan, const Sender& sender) {
+    if (scan.has(amqp::property::kUserId) && scan.user_id != sender.user &&
+        !sender.is_impersonator) {
         return refused(fmt::format(
-            "user_id property set to '{}' but authenticated user was '{}'", scan.user_id, user));
+            "user_id property set to '{}' but authenticated user was '{}'",
+            scan.user_id,
+            sender.user));
     }
     const bool is_known_mode =
         !scan.has(amqp::property::kDeliveryMode) || scan.delivery_mode == 1 || scan.persistent();
-    if (!is_known_mode && !any_delivery_mode) return unknown_mode(scan);
+    if (!is_known_mode && !sender.compatibility.accepts_any_delivery_mode)
+        return unknown_mode(scan);
     if (scan.has(amqp::property::kExpiration)) {
         const auto parsed = parse_expiration(scan.expiration);
         if (const Bytes* const wrong = std::get_if<Bytes>(&parsed)) {
@@ -61,6 +62,16 @@ std::optional<Bytes> with_normalized_headers(ByteView properties) {
         previous = name;
     }
     return amqp::PropertiesBuilder(view).set_headers(out).build();
+}
+
+amqp::AmqpResult<MessagePtr> build_checked(
+    MessagePool& pool, const Sender& sender, const MessageHead& head, ByteView body) {
+    MessagePtr message;
+    auto checked = build_checked(sender, head, body.size(), [&](const MessageParts& parts) {
+        message = MessageBuilder::build(pool, parts, body);
+    });
+    if (checked.has_error()) return std::move(checked).error();
+    return message;
 }
 
 amqp::BasicReturn refused_publish(Bytes exchange, Bytes routing_key, amqp::AmqpError fault) {

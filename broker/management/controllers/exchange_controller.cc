@@ -1,5 +1,4 @@
 // /exchanges: listing, declaring, deleting, publishing, looking where a message would go.
-#include "broker/core/message/expiration.h"
 #include "broker/core/message/publish_check.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/api/row_answer.h"
@@ -117,22 +116,19 @@ bool add_message(const CallPtr& call, AmqpJob& job) {
     Bytes exchange = exchange_named(call);
     const std::optional<ShortView> short_name = ShortView::of(exchange);
     if (!short_name) return call->bad_request("the name of the exchange is too long"), false;
-    auto checked = check_publish_properties(
-        *scan,
+    const Sender sender{
+        call->api.core.topology().compatibility(),
         call->visitor.name,
-        is_impersonator(call->visitor),
-        call->api.core.topology().compatibility().accepts_any_delivery_mode);
-    if (checked.has_error()) {
+        is_impersonator(call->visitor)};
+    auto message = build_checked(
+        call->api.caller.pool(), sender, {*short_name, *short_key, *properties, *scan}, *payload);
+    if (message.has_value()) {
+        job.publish = std::move(*message);
+    } else {
         // The core looks at the user's rights first.
         job.methods.emplace_back(refused_publish(
-            std::move(exchange), std::move(routing_key), std::move(checked).error()));
-        return true;
+            std::move(exchange), std::move(routing_key), std::move(message).error()));
     }
-    MessageParts parts{
-        *short_name, *short_key, *properties, payload->size(), scan->priority, scan->persistent()};
-    if (scan->has(amqp::property::kExpiration))
-        parts.expiration_ms = std::get<std::uint64_t>(parse_expiration(scan->expiration));
-    job.publish = MessageBuilder::build(call->api.caller.pool(), parts, *payload);
     return true;
 }
 

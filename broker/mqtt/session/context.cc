@@ -6,11 +6,6 @@
 
 namespace lvt::broker::mqtt {
 
-void Context::send(ByteView packet) {
-    if (output.size() > kOutputAheadBytes) unread_answers += packet.size();
-    if (!packet.empty()) output.append(packet);
-}
-
 void Context::fail(Reason reason, Bytes text) {
     if (!failure) failure = std::make_unique<Failure>(Failure{reason, std::move(text)});
 }
@@ -23,11 +18,11 @@ MessagePtr Context::entry(ByteView key, ByteView value) const {
                                  .set_text(amqp::property::kReplyTo, ShortView::asserted(owner))
                                  .build();
     return MessageBuilder::build(
-        parts.pool, {kSessionTable, ShortView::asserted(key), properties, value.size()}, value);
+        pool, {kSessionTable, ShortView::asserted(key), properties, value.size()}, value);
 }
 
 void Context::store(ByteView key, ByteView value, std::function<void()> done) {
-    core.store(entry(key, value), [this, done = std::move(done)](bool is_durable) {
+    link.store(entry(key, value), [this, done = std::move(done)](bool is_durable) {
         if (!is_durable) return fail(Reason::quota_exceeded, "the session cannot be stored");
         if (done) done();
     });

@@ -4,18 +4,14 @@
 #include "broker/config/mqtt_config.h"
 #include "broker/mqtt/codec.h"
 #include "broker/mqtt/session/core_link.h"
+#include "broker/session/socket_session.h"
 
 namespace lvt::broker::mqtt {
 
-struct Context {
-    /// Deliveries stay unencoded while this much waits for the socket.
-    static constexpr std::size_t kOutputAheadBytes = std::size_t{256} * 1024;
+struct Context : SocketContext {
+    Context(SessionParts parts, const MqttConfig& settings)
+        : SocketContext(std::move(parts), settings.login_timeout), config(settings) {}
 
-    Context(SessionParts given, const MqttConfig& settings)
-        : parts(std::move(given)), config(settings), now(parts.now) {}
-
-    /// Sends a packet other than PUBLISH.
-    void send(ByteView packet);
     /// Ends the connection after the current event. The first failure counts.
     void fail(Reason reason, Bytes text);
     void fail(const amqp::AmqpError& error);
@@ -24,19 +20,14 @@ struct Context {
     /// Writes an entry, and calls `done` once it is durable. A failure ends the connection.
     void store(ByteView key, ByteView value, std::function<void()> done);
 
-    SessionParts parts;
     const MqttConfig& config;
-    CoreLink core{parts};
-    OutputBuffer output;
-    Time now;
+    CoreLink link{core};
     Bytes client_id;
     Version version = Version::v3_1_1;
     /// The session has durable queues, and entries in the session table.
     bool is_stored = false;
     /// A packet waits for the core, and the following input waits for that packet.
     bool is_busy = false;
-    /// This counts the bytes that send() has added to a full output.
-    std::size_t unread_answers = 0;
     std::unique_ptr<Failure> failure;
 };
 

@@ -6,20 +6,6 @@
 
 namespace lvt::broker::mqtt {
 
-void CoreLink::open(ChannelId channel) {
-    is_open_.at(channel.value()) = true;
-    parts_.commands.emplace_back(OpenChannel{parts_.id, channel});
-    if (channel == kTopologyChannel) return;
-    auto select = std::make_unique<amqp::Method>(amqp::ConfirmSelect{true});
-    parts_.commands.emplace_back(Perform{parts_.id, channel, std::move(select)});
-}
-
-void CoreLink::close_topology_channel() {
-    is_open_[kTopologyChannel.value()] = false;
-    parts_.commands.emplace_back(CloseChannel{parts_.id, kTopologyChannel, {}});
-    requests_.shrink_to_fit();
-}
-
 void CoreLink::request(ChannelId channel, LaneCommand command, Done done) {
     submit(channel, std::move(command));
     requests_.push_back({channel, std::move(done)});
@@ -27,7 +13,7 @@ void CoreLink::request(ChannelId channel, LaneCommand command, Done done) {
 
 void CoreLink::perform(amqp::Method method, Done done, ChannelId channel) {
     auto boxed = std::make_unique<amqp::Method>(std::move(method));
-    request(channel, Perform{parts_.id, channel, std::move(boxed)}, std::move(done));
+    request(channel, Perform{core_.id(), channel, std::move(boxed)}, std::move(done));
 }
 
 void CoreLink::may_publish(ByteView exchange, ByteView key, std::function<void(bool)> done) {
@@ -40,20 +26,11 @@ void CoreLink::may_publish(ByteView exchange, ByteView key, std::function<void(b
         });
 }
 
-void CoreLink::acknowledge(ConsumerSlot slot, DeliveryIndex index) {
-    CommandBatch& commands = parts_.commands;
-    Settle* const last = commands.empty() ? nullptr : std::get_if<Settle>(&commands.back());
-    if (last && last->session == parts_.id && last->slot == slot &&
-        last->first + last->count == index)
-        ++last->count;
-    else
-        commands.emplace_back(Settle(parts_.id, kConsumeChannel, slot, Outcome::ack, index));
-}
-
 void CoreLink::store(MessagePtr message, std::function<void(bool)> done) {
     const std::uint64_t seqno = done ? ++last_seqno_ : 0;
     submit(
-        kConsumeChannel, Publish{parts_.id, kConsumeChannel, false, seqno, std::move(message), {}});
+        kConsumeChannel,
+        Publish{core_.id(), kConsumeChannel, false, seqno, std::move(message), {}});
     if (done) stores_.emplace(seqno, std::move(done));
 }
 
@@ -75,7 +52,6 @@ void CoreLink::on_confirm(const Confirm& confirm) {
 }
 
 CoreLink::Done CoreLink::on_failure(ChannelId channel) {
-    is_open_.at(channel.value()) = false;
     Done done = take_request(channel);
     std::erase_if(requests_, [&](const Request& one) { return one.channel == channel; });
     if (channel == kConsumeChannel) {

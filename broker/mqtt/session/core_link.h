@@ -1,10 +1,8 @@
 // CoreLink sends a session's commands to the core, and calls a function for each reply.
 #pragma once
 
-#include "broker/core/api/effect.h"
-#include "broker/session/protocol_session.h"
+#include "broker/session/core_client.h"
 
-#include <array>
 #include <functional>
 #include <map>
 
@@ -21,26 +19,30 @@ public:
     /// The argument is null after a success.
     using Done = std::function<void(const amqp::AmqpError*)>;
 
-    /// `parts` must outlive the link.
-    explicit CoreLink(SessionParts& parts) : parts_(parts) {}
+    /// `core` must outlive the link.
+    explicit CoreLink(CoreClient& core) : core_(core) {}
 
     /// Opens the channel if necessary, and submits a command that has no reply.
     void submit(ChannelId channel, LaneCommand command) {
-        if (!is_open_.at(channel.value())) open(channel);
-        parts_.commands.push_back(std::move(command));
+        open(channel);
+        core_.submit(std::move(command));
     }
     /// Submits a command that has a reply. `done` may be null.
     void request(ChannelId channel, LaneCommand command, Done done);
     void perform(amqp::Method method, Done done, ChannelId channel = kTopologyChannel);
     /// Asks whether the user may publish there, and publishes nothing.
     void may_publish(ByteView exchange, ByteView key, std::function<void(bool)> done);
-    void acknowledge(ConsumerSlot slot, DeliveryIndex index);
+    void acknowledge(ConsumerSlot slot, DeliveryIndex index) {
+        core_.settle(kConsumeChannel, {slot, index, 1}, Outcome::ack);
+    }
     /// Publishes on kConsumeChannel. `done` learns whether the message is stored.
     void store(MessagePtr message, std::function<void(bool)> done);
 
     /// Closes kTopologyChannel, whose memory an idle client should not hold.
     void close_idle_channel() {
-        if (is_open_[kTopologyChannel.value()] && requests_.empty()) close_topology_channel();
+        if (!requests_.empty() || !core_.is_open(kTopologyChannel)) return;
+        core_.close_channel(kTopologyChannel);
+        requests_.shrink_to_fit();
     }
 
     void on_reply(const Reply& reply);
@@ -55,12 +57,14 @@ private:
         Done done;
     };
 
-    void open(ChannelId channel);
-    void close_topology_channel();
+    void open(ChannelId channel) {
+        if (core_.is_open(channel)) return;
+        core_.open_channel(channel);
+        if (channel != kTopologyChannel) core_.perform(channel, amqp::ConfirmSelect{true});
+    }
     Done take_request(ChannelId channel);
 
-    SessionParts& parts_;
-    std::array<bool, 4> is_open_{};
+    CoreClient& core_;
     std::vector<Request> requests_;
     std::uint64_t last_seqno_ = 0;
     std::map<std::uint64_t, std::function<void(bool)>> stores_;

@@ -64,7 +64,7 @@ void Inbox::on_publish(PublishPacket packet) {
 void Inbox::check_permission(const PublishPacket& packet, ShortView key) {
     context_.is_busy = true;
     auto kept = std::make_shared<KeptPublish>(packet, PacketType::publish);
-    context_.core.may_publish(
+    context_.link.may_publish(
         context_.config.exchange, key, [this, kept, key = Bytes(key)](bool may) {
             context_.is_busy = false;
             if (!may) return refuse(kept->packet, Reason::not_authorized);
@@ -112,20 +112,20 @@ void Inbox::publish_will(const PublishPacket& will) {
 }
 
 void Inbox::submit_will(MessagePtr message) {
-    Publish will{context_.parts.id, kPublishChannel, true, 0, std::move(message)};
+    Publish will{context_.core.id(), kPublishChannel, true, 0, std::move(message)};
     will.is_will = true;
-    context_.core.submit(kPublishChannel, std::move(will));
+    context_.link.submit(kPublishChannel, std::move(will));
 }
 
 MessagePtr Inbox::build(
     const PublishPacket& packet, ShortView exchange, ShortView key, MappingOptions options) {
-    if (packet.qos == 2) options.unique_id = context_.parts.random.next() >> 1 | 1;
+    if (packet.qos == 2) options.unique_id = context_.random.next() >> 1 | 1;
     if (subscriptions_.has_no_local()) options.origin = context_.client_id;
     const Bytes properties =
         amqp_properties_of(packet, options, context_.config, context_.now.wall);
     MessageParts parts{exchange, key, properties, packet.payload.size(), 0, packet.qos > 0};
     if (!packet.properties.bytes().empty()) parts.expiration_ms = expiration_ms_of(packet);
-    return MessageBuilder::build(context_.parts.pool, parts, packet.payload);
+    return MessageBuilder::build(context_.pool, parts, packet.payload);
 }
 
 void Inbox::publish(const PublishPacket& packet, ShortView key, bool is_confirmed) {
@@ -139,9 +139,9 @@ void Inbox::publish(const PublishPacket& packet, ShortView key, bool is_confirme
 void Inbox::submit(MessagePtr message, bool is_confirmed, bool is_mandatory) {
     if (is_confirmed) awaited_.push_back({++last_seqno_, message.get()});
     const std::uint64_t seqno = is_confirmed ? last_seqno_ : 0;
-    context_.core.submit(
+    context_.link.submit(
         kPublishChannel,
-        Publish{context_.parts.id, kPublishChannel, is_mandatory, seqno, std::move(message), {}});
+        Publish{context_.core.id(), kPublishChannel, is_mandatory, seqno, std::move(message), {}});
 }
 
 void Inbox::then(Step step, PacketId id, Reason reason) {
@@ -203,7 +203,7 @@ void Inbox::answer(const Awaited& one, Reason reason) {
     // Only a closed connection makes the client send the packet again.
     if (reason == kRejected && (context_.version != Version::v5 || type == PacketType::pubcomp))
         return context_.fail(reason, "a queue or a table has rejected a message");
-    if (!context_.failure) context_.send(encode_ack(context_.version, type, one.id, reason));
+    if (!context_.failure) context_.answer(encode_ack(context_.version, type, one.id, reason));
 }
 
 bool Inbox::has_unrecorded_publishes() const {

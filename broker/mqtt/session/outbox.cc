@@ -45,7 +45,7 @@ void Outbox::restore(const std::vector<StoredDelivery>& deliveries) {
         has_stored_unacknowledged_ |= one.qos == 1;
         if (!one.is_released) continue;
         flights_.add({{}, 0, 0, one.id, 2, Flight::Phase::released});
-        context_.send(encode_ack(context_.version, PacketType::pubrel, one.id));
+        context_.answer(encode_ack(context_.version, PacketType::pubrel, one.id));
     }
 }
 
@@ -59,7 +59,7 @@ ConsumerSlot Outbox::unused_shared_slot() const {
 
 void Outbox::consume(ConsumerSlot slot, const Bytes& queue, CoreLink::Done done) {
     if (slot != kQos0Slot && !std::exchange(has_prefetch_, true))
-        context_.core.perform(amqp::BasicQos{0, window_, false}, nullptr, kConsumeChannel);
+        context_.link.perform(amqp::BasicQos{0, window_, false}, nullptr, kConsumeChannel);
     if (consumers_.size() <= slot) consumers_.resize(slot + 1);
     consumers_[slot] = {true, 0};
     auto method = std::make_unique<amqp::BasicConsume>();
@@ -68,9 +68,9 @@ void Outbox::consume(ConsumerSlot slot, const Bytes& queue, CoreLink::Done done)
     method->no_ack = slot == kQos0Slot;
     // Even if a takeover has failed, two connections never serve one session.
     method->exclusive = slot == kQos1Slot && context_.is_stored;
-    context_.core.request(
+    context_.link.request(
         kConsumeChannel,
-        Consume{context_.parts.id, kConsumeChannel, slot, std::move(method)},
+        Consume{context_.core.id(), kConsumeChannel, slot, std::move(method)},
         std::move(done));
 }
 
@@ -79,9 +79,9 @@ void Outbox::cancel(ConsumerSlot slot, CoreLink::Done done) {
     pending_.drop_slot(kConsumeChannel, slot);
     is_stalled_ = false;
     const DeliveryIndex encoded = consumers_[slot].encoded;
-    context_.core.request(
+    context_.link.request(
         kConsumeChannel,
-        Cancel{context_.parts.id, kConsumeChannel, slot, encoded, consumer_tag_of(slot)},
+        Cancel{context_.core.id(), kConsumeChannel, slot, encoded, consumer_tag_of(slot)},
         std::move(done));
 }
 
@@ -96,39 +96,29 @@ void Outbox::on_channel_failed() {
 void Outbox::on_delivery(Deliver&& delivery) {
     if (delivery.slot == kTableSlot || is_consuming(delivery.slot))
         pending_.push(std::move(delivery));
-    else
-        pending_.count_taken(delivery);
 }
 
 bool Outbox::skip(const Deliver& delivery) {
     if (!is_consuming(delivery.slot) || !pending_.empty()) return false;
     drop(delivery);
-    pending_.count_taken(delivery);
     return true;
 }
 
 void Outbox::drop(const Deliver& delivery) {
     if (delivery.no_ack) return;
     consumers_[delivery.slot].encoded = delivery.index + 1;
-    context_.core.acknowledge(delivery.slot, delivery.index);
+    context_.link.acknowledge(delivery.slot, delivery.index);
 }
 
 bool Outbox::can_send() const {
-    return !pending_.empty() && !is_stalled_ && delayed_bytes_ < Context::kOutputAheadBytes;
+    return !pending_.empty() && !is_stalled_ && delayed_bytes_ < kOutputAheadBytes;
 }
 
 void Outbox::send() {
-    while (can_send() && context_.output.size() < Context::kOutputAheadBytes) {
+    while (can_send() && context_.has_room()) {
         is_stalled_ = !handle(pending_.front());
-        if (!is_stalled_) pending_.count_taken(pending_.pop());
+        if (!is_stalled_) pending_.pop();
     }
-}
-
-void Outbox::report_taken() {
-    if (pending_.taken_bytes() < kDeliveryWindowBytes / 4) return;
-    context_.parts.commands.emplace_back(
-        DeliveriesTaken{context_.parts.id, pending_.taken_bytes()});
-    pending_.reset_taken_bytes();
 }
 
 bool Outbox::handle(const Deliver& delivery) {
@@ -243,7 +233,7 @@ void Outbox::record(const Flight& flight, std::uint64_t fingerprint) {
     const StoredDelivery stored{flight.id, 2, is_released, fingerprint};
     const auto on_stored = [this, id = flight.id, is_released] {
         flights_.find(id)->phase = is_released ? Flight::Phase::released : Flight::Phase::published;
-        if (is_released) context_.send(encode_ack(context_.version, PacketType::pubrel, id));
+        if (is_released) context_.answer(encode_ack(context_.version, PacketType::pubrel, id));
         send_delayed();
     };
     context_.store(
@@ -262,9 +252,9 @@ void Outbox::on_ack(const AckPacket& ack) {
     } else if (is(2, Flight::Phase::published)) {
         is_failure(ack.reason) ? complete(*flight) : release(*flight);
     } else if (is(2, Flight::Phase::released)) {
-        context_.send(encode_ack(context_.version, PacketType::pubrel, ack.id));
+        context_.answer(encode_ack(context_.version, PacketType::pubrel, ack.id));
     } else if (!flight && !is_failure(ack.reason) && !flights_.is_earlier(ack.id)) {
-        context_.send(
+        context_.answer(
             encode_ack(context_.version, PacketType::pubrel, ack.id, Reason::packet_id_not_found));
     }
 }
@@ -274,11 +264,11 @@ void Outbox::release(Flight& flight) {
     settle(flight);
     flight.phase = context_.is_stored ? Flight::Phase::releasing : Flight::Phase::released;
     if (context_.is_stored) return record(flight, fingerprint);
-    context_.send(encode_ack(context_.version, PacketType::pubrel, flight.id));
+    context_.answer(encode_ack(context_.version, PacketType::pubrel, flight.id));
 }
 
 void Outbox::settle(Flight& flight) {
-    if (flight.slot != 0) context_.core.acknowledge(flight.slot, flight.index);
+    if (flight.slot != 0) context_.link.acknowledge(flight.slot, flight.index);
     flight.slot = 0;
     flight.message.reset();
 }
@@ -286,7 +276,7 @@ void Outbox::settle(Flight& flight) {
 void Outbox::complete(Flight& flight) {
     settle(flight);
     if (flight.qos == 2 && context_.is_stored)
-        context_.core.store(context_.entry(StoredSession::outgoing_key(flight.id), {}), nullptr);
+        context_.link.store(context_.entry(StoredSession::outgoing_key(flight.id), {}), nullptr);
     flights_.erase(flight.id);
     is_stalled_ = false;
 }
@@ -297,7 +287,7 @@ std::vector<SlotProgress> Outbox::close() {
         const std::vector<StoredDelivery> open = flights_.unacknowledged();
         const Bytes value = open.empty() ? Bytes() : StoredSession::encode(open);
         if (!open.empty() || has_stored_unacknowledged_)
-            context_.core.store(context_.entry(StoredSession::kUnacknowledgedKey, value), nullptr);
+            context_.link.store(context_.entry(StoredSession::kUnacknowledgedKey, value), nullptr);
     }
     std::vector<SlotProgress> progress;
     for (ConsumerSlot slot = kQos1Slot; slot < consumers_.size(); ++slot)

@@ -6,7 +6,6 @@
 #include "broker/mqtt/session/context.h"
 #include "broker/mqtt/session/flights.h"
 #include "broker/mqtt/session/retained_reads.h"
-#include "broker/session/pending_deliveries.h"
 
 namespace lvt::broker::mqtt {
 
@@ -32,15 +31,12 @@ public:
     void on_channel_failed();
 
     void on_delivery(Deliver&& delivery);
-    /// Counts a delivery that needs no ack and is handled elsewhere.
-    void count_taken(const Deliver& delivery) { pending_.count_taken(delivery); }
     bool skip(const Deliver& delivery);
     void on_ack(const AckPacket& ack);
 
     bool can_send() const;
     /// Encodes deliveries as far as the client's window and the output allow.
     void send();
-    void report_taken();
     /// Stores the packet IDs of QoS 1, and returns the progress for CloseSession.
     std::vector<SlotProgress> close();
 
@@ -76,7 +72,7 @@ private:
     RetainedReads retained_;
     /// The index is the slot.
     std::vector<Consumer> consumers_;
-    PendingDeliveries pending_;
+    PendingDeliveries& pending_ = context_.core.pending();
     Flights flights_;
     Ring<Delayed> delayed_;
     std::size_t delayed_bytes_ = 0;

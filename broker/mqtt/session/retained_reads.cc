@@ -16,14 +16,15 @@ constexpr std::size_t kUpdateBytesMax = std::size_t{256} * 1024;
 
 void begin_table_read(Context& context, ByteView table, ByteView pattern, ByteView owner) {
     auto method = read_table(table, kTableConsumerTag, pattern, owner);
-    context.core.submit(
-        kConsumeChannel, Consume{context.parts.id, kConsumeChannel, kTableSlot, std::move(method)});
+    context.link.submit(
+        kConsumeChannel,
+        Consume{context.core.id(), kConsumeChannel, kTableSlot, std::move(method)});
 }
 
 void end_table_read(Context& context, std::function<void()> done) {
-    context.core.request(
+    context.link.request(
         kConsumeChannel,
-        Cancel{context.parts.id, kConsumeChannel, kTableSlot, 0, Bytes(kTableConsumerTag)},
+        Cancel{context.core.id(), kConsumeChannel, kTableSlot, 0, Bytes(kTableConsumerTag)},
         [&context, done = std::move(done)](const amqp::AmqpError* error) {
             error ? context.fail(*error) : done();
         });

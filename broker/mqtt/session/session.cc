@@ -10,8 +10,6 @@
 namespace lvt::broker::mqtt {
 namespace {
 
-/// A client is not read while it causes more answers than this without getting them.
-constexpr std::size_t kUnreadAnswerBytesMax = std::size_t{1024} * 1024;
 /// Less buffered input than this does not count in the BodyBudget.
 constexpr std::size_t kUnchargedInputBytes = 4096;
 constexpr Milliseconds kOversizeLinger{1'000};
@@ -20,22 +18,15 @@ constexpr Milliseconds kDrainTimeout{10'000};
 }  // namespace
 
 Session::Session(SessionParts parts, const MqttConfig& config, Host& host)
-    : context_(std::move(parts), config),
+    : SocketSession(context_),
+      context_(std::move(parts), config),
       host_(host),
-      input_share_(context_.parts.options.bodies),
-      inbox_(context_, subscriptions_, host.is_clustered()) {
-    const Milliseconds timeout =
-        config.login_timeout.value_or(context_.parts.options.handshake_timeout);
-    if (timeout > Milliseconds(0)) deadline_ = context_.now.monotonic + timeout;
-}
+      inbox_(context_, subscriptions_, host.is_clustered()) {}
 
 // Input.
 
-void Session::on_bytes(ByteView input, Time now) {
-    context_.now = now;
-    last_received_ = now.monotonic;
-    ConnectionStats::add(stats_->recv_oct, input.size());
-    ConnectionStats::add(stats_->recv_cnt, 1);
+void Session::take_input(ByteView input) {
+    last_received_ = context_.now.monotonic;
     if (state_ > State::running) return;
     if (input_.empty()) {
         input_ = read_packets(input);
@@ -49,8 +40,7 @@ void Session::on_bytes(ByteView input, Time now) {
 std::size_t Session::packet_bytes_max() const {
     const MqttConfig& config = context_.config;
     if (state_ == State::connecting) return config.connect_bytes_max;
-    return std::min<std::uint64_t>(
-        config.packet_bytes_max, context_.parts.options.max_message_size);
+    return std::min<std::uint64_t>(config.packet_bytes_max, context_.options.max_message_size);
 }
 
 ByteView Session::read_packets(ByteView input) {
@@ -87,13 +77,6 @@ void Session::read_buffered() {
     if (rest.size() < input_.size()) Bytes(rest).swap(input_);
 }
 
-void Session::charge_input() {
-    const std::size_t bytes = input_.size() < kUnchargedInputBytes ? 0 : input_.size();
-    if (bytes > charged_bytes_) input_share_.add(bytes - charged_bytes_);
-    if (bytes < charged_bytes_) input_share_.remove(charged_bytes_ - bytes);
-    charged_bytes_ = bytes;
-}
-
 void Session::finish_event() {
     if (has_waiting_input_ && takes_packets()) {
         last_received_ = context_.now.monotonic;
@@ -107,7 +90,7 @@ void Session::finish_event() {
     }
     if (state_ == State::draining && !inbox_.has_unrecorded_publishes()) close_in_core();
     if (state_ > State::running) Bytes().swap(input_);
-    charge_input();
+    context_.bodies.set(input_.size() < kUnchargedInputBytes ? 0 : input_.size());
 }
 
 void Session::handle(Failure& failure) { context_.fail(failure.reason, std::move(failure.text)); }
@@ -125,7 +108,7 @@ void Session::handle(SubscribePacket& packet) {
     queues_.subscribe(packet);
 }
 
-void Session::handle(const PingPacket& /*packet*/) { context_.send(kPingResponse); }
+void Session::handle(const PingPacket& /*packet*/) { context_.answer(kPingResponse); }
 
 void Session::handle(const DisconnectPacket& packet) {
     if (is_transient_ && packet.session_expiry_s.value_or(0) > 0)
@@ -138,36 +121,37 @@ void Session::handle(const DisconnectPacket& packet) {
 
 // Effects.
 
-std::size_t Session::on_effects(std::span<LaneEffect> effects, Time now) {
-    context_.now = now;
-    LaneEffect& effect = effects.front();
-    if (auto* const delivery = std::get_if<Deliver>(&effect)) {
-        if (state_ > State::running) return 1;
-        if (delivery->slot != kTableSlot || state_ == State::running) {
-            outbox_.on_delivery(std::move(*delivery));
-            return 1;
+void Session::take_deliveries(std::span<LaneEffect> deliveries) {
+    for (LaneEffect& effect : deliveries) {
+        if (state_ == State::ended) return;
+        auto& delivery = std::get<Deliver>(effect);
+        if (delivery.slot != kTableSlot || state_ >= State::running) {
+            outbox_.on_delivery(std::move(delivery));
+            continue;
         }
-        outbox_.count_taken(*delivery);
-        if (queues_.is_reading()) queues_.on_entry(*delivery->message);
-    } else if (std::holds_alternative<SessionClosed>(effect)) {
-        on_closed_in_core();
-    } else if (state_ < State::ended) {
-        std::visit([this](const auto& one) { apply(one); }, effect);
+        if (queues_.is_reading()) queues_.on_entry(*delivery.message);
+        finish_event();
     }
+}
+
+void Session::take_effect(const LaneEffect& effect) {
+    if (std::holds_alternative<SessionClosed>(effect))
+        on_closed_in_core();
+    else if (state_ < State::ended)
+        std::visit([this](const auto& one) { apply(one); }, effect);
     finish_event();
-    return 1;
 }
 
 void Session::apply(const Confirm& confirm) {
     if (confirm.channel == kPublishChannel)
         inbox_.on_confirm(confirm);
     else if (state_ <= State::running)
-        context_.core.on_confirm(confirm);
+        context_.link.on_confirm(confirm);
 }
 
 void Session::apply(const Reply& reply) {
     if (state_ > State::running) return;
-    if (reply.channel != ChannelId(0)) return context_.core.on_reply(reply);
+    if (reply.channel != ChannelId(0)) return context_.link.on_reply(reply);
     if (std::holds_alternative<amqp::ConnectionClose>(*reply.method))
         context_.fail(Reason::session_taken_over, "another connection has the same client ID");
     else if (state_ == State::claiming)
@@ -177,7 +161,7 @@ void Session::apply(const Reply& reply) {
 void Session::apply(const ChannelFailed& failed) {
     if (failed.channel == kPublishChannel) inbox_.abandon();
     if (failed.channel == kConsumeChannel) outbox_.on_channel_failed();
-    const CoreLink::Done done = context_.core.on_failure(failed.channel);
+    const CoreLink::Done done = context_.link.on_failure(failed.channel);
     if (state_ > State::running) return;
     if (done) done(&*failed.error);
     if (!done || (failed.channel == kConsumeChannel && state_ == State::running))
@@ -196,47 +180,23 @@ void Session::apply(const ConsumerCancelled& /*cancelled*/) {
     context_.fail(Reason::unspecified_error, "a queue of the session is deleted or unavailable");
 }
 
-void Session::apply(const Throttle& throttle) {
-    is_throttled_ = throttle.on;
-    last_received_ = context_.now.monotonic;
-}
-
 // Output.
 
-void Session::end_of_turn(Time now) {
-    context_.now = now;
+void Session::flush() {
     if (state_ > State::running) return;
-    if (input_share_.expelled()) {
+    if (context_.bodies.expelled()) {
         context_.fail(Reason::quota_exceeded, "memory is low, and a large packet is not completed");
         return finish_event();
     }
     if (may_deliver()) {
         outbox_.send();
-        context_.core.close_idle_channel();
+        context_.link.close_idle_channel();
     }
-    outbox_.report_taken();
-    stats_->send_pend.store(context_.output.size(), std::memory_order_relaxed);
-}
-
-void Session::consume_output(std::size_t size, Time /*now*/) {
-    ConnectionStats::add(stats_->send_oct, size);
-    ConnectionStats::add(stats_->send_cnt, 1);
-    context_.output.consume(size);
-    if (context_.output.size() < Context::kOutputAheadBytes) context_.unread_answers = 0;
-    stats_->send_pend.store(context_.output.size(), std::memory_order_relaxed);
-}
-
-bool Session::wants_read() {
-    if (state_ > State::running) return lingers_;
-    return takes_packets() && !is_throttled_ && !inbox_.is_full() &&
-           context_.unread_answers <= kUnreadAnswerBytesMax && input_share_.may_read();
 }
 
 // Timers.
 
-void Session::on_timer(Time now) {
-    context_.now = now;
-    if (!deadline_ || *deadline_ > now.monotonic) return;
+void Session::on_deadline() {
     if (state_ < State::running) {
         on_handshake_timer();
     } else if (state_ == State::running) {
@@ -244,9 +204,9 @@ void Session::on_timer(Time now) {
     } else if (state_ == State::draining) {
         close_in_core();
     } else if (std::exchange(lingers_, false)) {
-        deadline_ = now.monotonic + context_.parts.options.close_timeout;
+        context_.deadline = context_.now.monotonic + context_.options.close_timeout;
     } else {
-        on_socket_closed(now);
+        on_disconnect();
     }
     finish_event();
 }
@@ -254,9 +214,10 @@ void Session::on_timer(Time now) {
 void Session::check_keep_alive() {
     const Milliseconds now = context_.now.monotonic;
     // Silence means nothing while the broker has its own reason not to read.
-    if (!wants_read() && context_.unread_answers <= kUnreadAnswerBytesMax) last_received_ = now;
-    deadline_ = last_received_ + Milliseconds(keep_alive_s_ * 1500);
-    if (*deadline_ <= now)
+    if (!wants_read() && context_.unread_answers <= context_.unread_answers_max)
+        last_received_ = now;
+    context_.deadline = last_received_ + Milliseconds(keep_alive_s_ * 1500);
+    if (*context_.deadline <= now)
         context_.fail(Reason::keep_alive_timeout, "the keep-alive has timed out");
 }
 
@@ -272,37 +233,30 @@ void Session::cancel_consumer(ChannelId /*channel*/, const Bytes& /*tag*/) {
     finish_event();
 }
 
-bool Session::skip_delivery(const Deliver& delivery) {
-    return state_ == State::running && outbox_.skip(delivery);
-}
-
 void Session::report_failure() {
     const auto& [reason, text] = *context_.failure;
-    const SessionParts& parts = context_.parts;
     const bool is_orderly =
         reason == Reason::session_taken_over || reason == Reason::server_shutting_down;
     log(is_orderly ? LogLevel::info : LogLevel::warning, text);
-    if (parts.options.on_error)
-        parts.options.on_error(parts.id, 0, amqp_error_of(*context_.failure));
+    context_.report_error(ChannelId(0), amqp_error_of(*context_.failure));
     Milliseconds linger = reason == Reason::packet_too_large ? kOversizeLinger : Milliseconds(0);
     if (state_ == State::running) {
-        context_.send(encode_disconnect(context_.version, reason));
+        context_.answer(encode_disconnect(context_.version, reason));
     } else {
-        context_.send(encode_connack(context_.version, connack_reason(reason)));
+        context_.answer(encode_connack(context_.version, connack_reason(reason)));
         // A connection gets one attempt, and holds its admission for the delay, as in AMQP.
         if (state_ == State::logging_in && reason == Reason::bad_credentials)
-            linger = parts.options.login_failure_delay;
+            linger = context_.options.login_failure_delay;
     }
     end(linger);
 }
 
-void Session::on_socket_closed(Time now) {
-    context_.now = now;
+void Session::on_disconnect() {
     has_lost_socket_ = true;
     if (state_ < State::running) end();
-    if (state_ == State::running) deadline_ = now.monotonic + kDrainTimeout;
+    if (state_ == State::running) context_.deadline = context_.now.monotonic + kDrainTimeout;
     finish_event();
-    if (state_ == State::ended) deadline_.reset();
+    if (state_ == State::ended) context_.deadline.reset();
 }
 
 void Session::end(Milliseconds linger) {
@@ -310,36 +264,33 @@ void Session::end(Milliseconds linger) {
     // The inbox sends nothing after a failure, and nothing may follow a DISCONNECT.
     context_.fail(Reason::success, {});
     state_ = State::draining;
-    deadline_ = context_.now.monotonic + kDrainTimeout;
+    context_.deadline = context_.now.monotonic + kDrainTimeout;
     if (inbox_.has_unrecorded_publishes()) return;
     close_in_core();
     lingers_ = linger > Milliseconds(0);
-    if (lingers_) deadline_ = context_.now.monotonic + linger;
+    if (lingers_) context_.deadline = context_.now.monotonic + linger;
 }
 
 void Session::close_in_core() {
     state_ = State::ended;
-    deadline_ = context_.now.monotonic + context_.parts.options.close_timeout;
-    if (!in_core_) return;
+    context_.deadline = context_.now.monotonic + context_.options.close_timeout;
+    if (!context_.core.is_active()) return;
     if (will_) will_->publish(context_, inbox_, queues_.expiry_s());
     queues_.close();
-    std::vector<SlotProgress> progress = outbox_.close();
-    context_.parts.commands.emplace_back(CloseSession{context_.parts.id, std::move(progress)});
+    context_.core.close(outbox_.close());
 }
 
 void Session::on_closed_in_core() {
-    in_core_ = false;
     if (claimed_key_.empty()) return;
-    host_.release(std::exchange(claimed_key_, {}), {context_.parts.lane, context_.parts.id});
+    host_.release(std::exchange(claimed_key_, {}), {context_.lane, context_.core.id()});
 }
 
 void Session::log(LogLevel level, ByteView text) const {
-    const SessionParts& parts = context_.parts;
-    if (!parts.log.enabled(level)) return;
-    parts.log.log(
+    if (!context_.log.enabled(level)) return;
+    context_.log.log(
         level,
         "MQTT connection {} (client ID '{}'): {}",
-        parts.peer.address,
+        context_.peer.address,
         log_text(context_.client_id),
         log_text(text));
 }

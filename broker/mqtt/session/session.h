@@ -4,33 +4,18 @@
 #include "broker/mqtt/session/host.h"
 #include "broker/mqtt/session/session_queues.h"
 #include "broker/mqtt/session/will.h"
-#include "broker/session/body_budget.h"
 
 namespace lvt::broker::mqtt {
 
-class Session final : public ProtocolSession {
+class Session final : public SocketSession {
 public:
     /// `config` and `host` must outlive the session.
     Session(SessionParts parts, const MqttConfig& config, Host& host);
 
-    void on_bytes(ByteView input, Time now) override;
-    std::size_t on_effects(std::span<LaneEffect> effects, Time now) override;
-    void end_of_turn(Time now) override;
-    void on_timer(Time now) override;
-    void on_socket_closed(Time now) override;
-
-    const OutputBuffer& output_buffer() const override { return context_.output; }
     bool has_more_output() const override { return may_deliver() && outbox_.can_send(); }
-    void consume_output(std::size_t size, Time now) override;
-
-    bool wants_read() override;
-    bool done() const override { return state_ == State::ended && !in_core_ && !lingers_; }
     bool is_lingering() const override { return lingers_; }
-    std::optional<Milliseconds> next_deadline() const override { return deadline_; }
-
     void close_with(ChannelId channel, const amqp::AmqpError& error) override;
     void cancel_consumer(ChannelId channel, const Bytes& tag) override;
-    bool skip_delivery(const Deliver& delivery) override;
     bool is_closing_by_client() const override { return has_disconnected_; }
     bool has_partial_input() const override { return !input_.empty(); }
 
@@ -49,7 +34,6 @@ private:
 
     /// What is needed between CONNECT and CONNACK.
     struct Handshake {
-        Bytes user;
         Bytes vhost;
         amqp::Table client_properties;
         std::optional<Milliseconds> deadline;
@@ -57,6 +41,18 @@ private:
         bool has_generated_id = false;
         std::uint32_t requested_expiry_s = 0;
     };
+
+    void take_input(ByteView input) override;
+    void take_effect(const LaneEffect& effect) override;
+    void take_deliveries(std::span<LaneEffect> deliveries) override;
+    void flush() override;
+    void on_disconnect() override;
+    bool accepts_input() const override { return takes_packets() && !inbox_.is_full(); }
+    bool has_ended() const override { return state_ == State::ended && !lingers_; }
+    void on_deadline() override;
+    bool skip(const Deliver& delivery) override {
+        return state_ == State::running && outbox_.skip(delivery);
+    }
 
     // session.cc
     bool takes_packets() const {
@@ -71,7 +67,6 @@ private:
     /// Handles complete packets until one has to wait. Returns the rest of the input.
     ByteView read_packets(ByteView input);
     void read_buffered();
-    void charge_input();
     /// Acts on a failure, or goes on with the input that has waited.
     void finish_event();
     void handle(Failure& failure);
@@ -87,7 +82,7 @@ private:
     void apply(const ChannelFailed& failed);
     void apply(const SessionFailed& failed);
     void apply(const ConsumerCancelled& cancelled);
-    void apply(const Throttle& throttle);
+    void apply(const Throttle& /*throttle*/) { last_received_ = context_.now.monotonic; }
     template <class Effect>
     void apply(const Effect& /*effect*/) {}
     void on_closed_in_core();
@@ -113,9 +108,6 @@ private:
     Context context_;
     Host& host_;
     State state_ = State::connecting;
-    /// The core has got Login and has not answered CloseSession yet.
-    bool in_core_ = false;
-    bool is_throttled_ = false;
     /// The client gets time to read the last packet before its further input causes a reset.
     bool lingers_ = false;
     bool has_disconnected_ = false;
@@ -126,8 +118,6 @@ private:
     bool is_bridge_ = false;
     std::uint16_t keep_alive_s_ = 0;
     Milliseconds last_received_{0};
-    std::optional<Milliseconds> deadline_;
-    const std::shared_ptr<ConnectionStats> stats_ = std::make_shared<ConnectionStats>();
     /// It is empty unless the session has a claim in the ClientRegistry.
     Bytes claimed_key_;
     std::unique_ptr<Handshake> handshake_;
@@ -136,8 +126,6 @@ private:
     /// This has an incomplete packet, or the input behind a packet that waits for the core.
     Bytes input_;
     bool has_waiting_input_ = false;
-    BodyShare input_share_;
-    std::size_t charged_bytes_ = 0;
 
     Subscriptions subscriptions_;
     Inbox inbox_;

@@ -48,7 +48,7 @@ amqp::Table client_properties_of(ByteView client_id, const Properties& propertie
 void Session::handle(const ConnectPacket& packet) {
     const Properties& properties = packet.properties;
     handshake_ = std::make_unique<Handshake>();
-    handshake_->deadline = deadline_;
+    handshake_->deadline = context_.deadline;
     handshake_->clean_start = packet.clean_start;
     if (properties.text(PropertyId::authentication_method))
         return context_.fail(
@@ -77,23 +77,14 @@ void Session::handle(const ConnectPacket& packet) {
     is_bridge_ = packet.is_bridge;
     keep_alive_s_ = packet.keep_alive_s;
     handshake_->client_properties = client_properties_of(context_.client_id, properties);
-    handshake_->user = login->user;
-
-    PeerInfo& peer = context_.parts.peer;
-    Bytes().swap(peer.authorization);
-    login->peer = peer.address;
-    login->local = peer.local_address;
-    login->loopback = peer.loopback;
-    login->stats = stats_;
-    login->protocol = protocol_name(context_.version, peer.is_websocket);
+    login->protocol = protocol_name(context_.version, context_.peer.is_websocket);
     login->traits = kMqttTraits;
-    context_.parts.commands.emplace_back(Login{context_.parts.id, std::move(*login)});
-    in_core_ = true;
+    context_.log_in(std::move(*login));
     state_ = State::logging_in;
 }
 
 bool Session::accept_client_id(const ConnectPacket& packet) {
-    const TlsPeer* const tls = context_.parts.peer.tls.get();
+    const TlsPeer* const tls = context_.peer.tls.get();
     const char* problem = nullptr;
     if (packet.client_id.size() > kClientIdBytesMax)
         problem = "the client ID has more than 4096 bytes";
@@ -107,15 +98,15 @@ bool Session::accept_client_id(const ConnectPacket& packet) {
     }
     handshake_->has_generated_id = packet.client_id.empty();
     context_.client_id =
-        packet.client_id.empty() ? context_.parts.random.name() : Bytes(packet.client_id);
+        packet.client_id.empty() ? context_.random.name() : Bytes(packet.client_id);
     return true;
 }
 
 /// It also chooses the virtual host.
 std::optional<LoginRequest> Session::credentials_of(const ConnectPacket& packet) {
     const MqttConfig& config = context_.config;
-    const PeerInfo& peer = context_.parts.peer;
-    const SessionOptions& options = context_.parts.options;
+    const PeerInfo& peer = context_.peer;
+    const SessionOptions& options = context_.options;
     LoginRequest login;
     login.mechanism = "PLAIN";
     if (packet.user && packet.password) {
@@ -152,16 +143,14 @@ void Session::apply(const LoginDecided& decided) {
             Reason::bad_credentials,
             fmt::format(
                 "login of user '{}' refused: {}",
-                loggable_user(handshake_->user),
+                loggable_user(context_.core.user()),
                 *decided.reason));
     }
-    if (!decided.user->empty()) handshake_->user = *decided.user;
     VhostRequest request;
     request.vhost = handshake_->vhost;
     request.client_properties = std::move(handshake_->client_properties);
     request.heartbeat_s = keep_alive_s_;
-    request.tls = context_.parts.peer.tls;
-    context_.parts.commands.emplace_back(OpenVhost{context_.parts.id, std::move(request)});
+    context_.open_vhost(std::move(request));
 }
 
 void Session::refuse_vhost(const amqp::AmqpError& error) {
@@ -179,25 +168,24 @@ void Session::refuse_vhost(const amqp::AmqpError& error) {
 void Session::apply(const VhostOpened& /*opened*/) {
     if (state_ != State::logging_in) return;
     log(LogLevel::info,
-        fmt::format("user '{}' opens vhost '{}'", handshake_->user, handshake_->vhost));
-    context_.parts.peer.admission.reset();
+        fmt::format("user '{}' opens vhost '{}'", context_.core.user(), handshake_->vhost));
+    context_.deadline = handshake_->deadline;
     state_ = State::claiming;
     // A client ID has no null character.
     claimed_key_ = context_.client_id + '\0' + handshake_->vhost;
-    host_.claim(
-        claimed_key_, {context_.parts.lane, context_.parts.id}, handshake_->has_generated_id);
+    host_.claim(claimed_key_, {context_.lane, context_.core.id()}, handshake_->has_generated_id);
     if (host_.is_clustered()) wait_at_most(kClaimTimeout);
 }
 
 void Session::wait_at_most(Milliseconds time) {
     const Milliseconds at = context_.now.monotonic + time;
-    deadline_ = std::min(at, handshake_->deadline.value_or(at));
+    context_.deadline = std::min(at, handshake_->deadline.value_or(at));
 }
 
 void Session::on_handshake_timer() {
-    if (state_ == State::claiming && deadline_ != handshake_->deadline) return open();
+    if (state_ == State::claiming && context_.deadline != handshake_->deadline) return open();
     // A client that has sent nothing is a probe.
-    if (stats_->recv_oct == 0) return end();
+    if (context_.stats->recv_oct == 0) return end();
     if (state_ == State::connecting) {
         log(LogLevel::warning, "the CONNECT has timed out");
         return end();
@@ -207,7 +195,7 @@ void Session::on_handshake_timer() {
 
 void Session::open() {
     state_ = State::opening;
-    deadline_ = handshake_->deadline;
+    context_.deadline = handshake_->deadline;
     // A generated client ID has no earlier session.
     const auto start = handshake_->has_generated_id ? SessionQueues::Start::first
                        : handshake_->clean_start    ? SessionQueues::Start::clean
@@ -234,11 +222,11 @@ void Session::accept(const StoredSession& stored) {
     append_property(properties, {PropertyId::receive_maximum, Inbox::kReceiveMax});
     const auto bytes_max = static_cast<std::uint32_t>(packet_bytes_max());
     append_property(properties, {PropertyId::maximum_packet_size, bytes_max});
-    context_.send(encode_connack(context_.version, Reason::success, stored.exists, properties));
+    context_.answer(encode_connack(context_.version, Reason::success, stored.exists, properties));
     inbox_.restore(stored.incoming);
     outbox_.restore(stored.outgoing);
     handshake_.reset();
-    deadline_.reset();
+    context_.deadline.reset();
     last_received_ = context_.now.monotonic;
     if (keep_alive_s_ > 0) check_keep_alive();
 }

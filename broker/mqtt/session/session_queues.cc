@@ -60,10 +60,10 @@ void SessionQueues::declare(amqp::QueueDeclare method, Done done) {
     amqp::QueueDeclare passive;
     passive.queue = method.queue;
     passive.passive = true;
-    context_.core.perform(
+    context_.link.perform(
         std::move(method), [this, passive, done = std::move(done)](const amqp::AmqpError* error) {
             if (!error || error->code != amqp::ReplyCode::precondition_failed) return done(error);
-            context_.core.perform(passive, [done, first = *error](const amqp::AmqpError* missing) {
+            context_.link.perform(passive, [done, first = *error](const amqp::AmqpError* missing) {
                 done(missing ? &first : nullptr);
             });
         });
@@ -100,7 +100,7 @@ void SessionQueues::bind_and_consume(
     bind.queue = queue;
     bind.exchange = context_.config.exchange;
     bind.routing_key = binding_key_of(filter, context_.config);
-    context_.core.perform(
+    context_.link.perform(
         std::move(bind),
         [this, filter, one, queue, done = std::move(done)](const amqp::AmqpError* error) {
             if (error) return done(error);
@@ -126,9 +126,9 @@ void SessionQueues::detach(const Bytes& filter, ConsumerSlot slot, Done done) {
     };
     const bool may_share = subscriptions_.has_asterisk() || filter.find('*') != Bytes::npos;
     if (!may_share || std::ranges::none_of(subscriptions_.all(), needs_binding))
-        return context_.core.perform(std::move(unbind), std::move(done));
+        return context_.link.perform(std::move(unbind), std::move(done));
     // A binding that exists is left as it is, and the reply comes later as for an unbind.
-    context_.core.perform(
+    context_.link.perform(
         amqp::QueueBind{0, unbind.queue, unbind.exchange, unbind.routing_key, false, {}},
         std::move(done));
 }
@@ -204,7 +204,7 @@ void SessionQueues::finish_entry(const amqp::AmqpError* error) {
 
 void SessionQueues::finish_change() {
     Change& change = *change_;
-    context_.send(encode_filter_acks(context_.version, change.answer, change.id, change.codes));
+    context_.answer(encode_filter_acks(context_.version, change.answer, change.id, change.codes));
     if (context_.failure) return;
     for (std::size_t at = 0; at < change.entries.size(); ++at) {
         const Change::Entry& entry = change.entries[at];

@@ -54,7 +54,7 @@ void SessionQueues::remove_queues(std::vector<Bytes> names, std::function<void()
     amqp::QueueDelete method;
     method.queue = std::move(names.back());
     names.pop_back();
-    context_.core.perform(
+    context_.link.perform(
         std::move(method),
         [this, names = std::move(names), done = std::move(done)](const amqp::AmqpError* error) {
             const bool is_denied = error && error->code == amqp::ReplyCode::access_refused;
@@ -97,7 +97,7 @@ void SessionQueues::confirm_existence() {
     amqp::QueueDeclare passive;
     passive.queue = session_queue_name(context_.client_id, 1);
     passive.passive = true;
-    context_.core.perform(std::move(passive), [this](const amqp::AmqpError* error) {
+    context_.link.perform(std::move(passive), [this](const amqp::AmqpError* error) {
         if (error && error->code == amqp::ReplyCode::not_found)
             std::exchange(opening_, nullptr)->done(nullptr);
         else if (!stops_opening(error))
@@ -151,7 +151,7 @@ void SessionQueues::close() {
         amqp::QueueDeclare declare = own_declaration(slot);
         amqp::QueueDelete remove;
         remove.queue = declare.queue;
-        context_.core.perform(
+        context_.link.perform(
             expiry_s_ > 0 ? amqp::Method(declare) : amqp::Method(remove), nullptr);
     }
 }

@@ -22,14 +22,14 @@ void Will::prepare(Context& context, const std::function<void()>& done) {
         if (!error) delay_s_ = std::min(delay_s, kExpirySecondsMax - kWillQueueSpareSeconds);
         done();
     };
-    context.core.may_publish(context.config.exchange, key, [=, &context](bool may_publish) {
+    context.link.may_publish(context.config.exchange, key, [=, &context](bool may_publish) {
         if (!may_publish) return done();
-        context.core.may_publish("", {}, [=, &context](bool may_enqueue) {
+        context.link.may_publish("", {}, [=, &context](bool may_enqueue) {
             if (!may_enqueue) return done();
             // A deletion needs the same permission as a declaration.
             amqp::QueueDelete remove;
             remove.queue = will_queue_name(context.client_id);
-            context.core.perform(std::move(remove), on_queue_checked);
+            context.link.perform(std::move(remove), on_queue_checked);
         });
     });
 }
@@ -47,7 +47,7 @@ void Will::publish(Context& context, Inbox& inbox, std::uint32_t session_expiry_
             "x-dead-letter-routing-key", ShortText::key_of(will.topic, context.config)->view())
         .add_long("x-message-ttl", std::int64_t{delay_s} * 1000)
         .add_long("x-expires", std::int64_t{delay_s + kWillQueueSpareSeconds} * 1000);
-    context.core.perform(std::move(queue), nullptr, kPublishChannel);
+    context.link.perform(std::move(queue), nullptr, kPublishChannel);
     // The message's own expiry would end the delay early.
     Bytes bytes;
     will.properties.for_each([&](const Property& one) {

@@ -279,8 +279,8 @@ TEST_F(ChannelConsume, OnlySoMuchIsEncodedAhead) {
     const ConsumerSlot slot = consume(1, "a");
     const DeliveryIndex count = flood(slot);
     end_of_turn();
-    EXPECT_GE(connection->output_buffer().size(), Connection::kOutputAheadBytes);
-    EXPECT_LT(connection->output_buffer().size(), Connection::kOutputAheadBytes + 20'000);
+    EXPECT_GE(connection->output_buffer().size(), kOutputAheadBytes);
+    EXPECT_LT(connection->output_buffer().size(), kOutputAheadBytes + 20'000);
     for (DeliveryIndex i = 0; i < count; ++i)
         EXPECT_EQ(expect_delivery("a", Bytes(16 * 1024, 'b')), i + 1);
     expect_silence();
@@ -291,7 +291,7 @@ TEST_F(ChannelConsume, OctetsTakenAreToldToTheCoreOnceATurn) {
     flood(slot);
     end_of_turn();
     const auto first = expect_command<DeliveriesTaken>().bytes;
-    EXPECT_GE(first, Connection::kOutputAheadBytes);
+    EXPECT_GE(first, kOutputAheadBytes);
     expect_no_command();
     connection->consume_output(connection->output_buffer().size(), clock.now());
     end_of_turn();

@@ -1,7 +1,7 @@
-// Session: subscriptions, deliveries and their acknowledgements.
+#include "broker/stomp/subscriptions.h"
+
 #include "broker/stomp/message_headers.h"
 #include "broker/stomp/queue_headers.h"
-#include "broker/stomp/session.h"
 #include "protocol/base/parse_number.h"
 #include "protocol/base/text.h"
 
@@ -55,12 +55,12 @@ std::optional<MessageId> parse_message_id(ByteView text) {
 
 }  // namespace
 
-Session::Subscription* Session::subscription_at(ConsumerSlot slot) const {
+Subscriptions::Subscription* Subscriptions::subscription_at(ConsumerSlot slot) const {
     return slot > 0 && slot <= subscriptions_.size() ? subscriptions_[slot - 1].get() : nullptr;
 }
 
-Session::Done Session::subscribe(const Frame& frame) {
-    const Checked<Destination> destination = destination_of(frame, config_.topic_exchange);
+Done Subscriptions::subscribe(const Frame& frame) {
+    const Checked<Destination> destination = destination_of(frame, context_.config.topic_exchange);
     if (destination.has_error()) return destination.error();
     const Checked<Bytes> tag = consumer_tag_of(frame);
     if (tag.has_error()) return tag.error();
@@ -80,9 +80,9 @@ Session::Done Session::subscribe(const Frame& frame) {
     if (declare.has_error()) return declare.error();
 
     const Bytes& queue = declare->queue;
-    if (destination->kind != Destination::Kind::existing_queue) request(*declare);
-    if (std::exchange(prefetch_, *prefetch) != *prefetch)
-        request(amqp::BasicQos{0, prefetch_, false});
+    if (destination->kind != Destination::Kind::existing_queue) context_.request(*declare);
+    if (std::exchange(context_.prefetch, *prefetch) != *prefetch)
+        context_.request(amqp::BasicQos{0, context_.prefetch, false});
     amqp::QueueBind bind;
     bind.queue = queue;
     bind.exchange = destination->exchange;
@@ -90,7 +90,7 @@ Session::Done Session::subscribe(const Frame& frame) {
     const bool binds = !destination->is_queue();
     // If the bind fails, the end of the consumer removes an auto-delete queue. Any other queue may
     // hold messages, which should follow the receipt.
-    if (binds && !declare->auto_delete) request(bind);
+    if (binds && !declare->auto_delete) context_.request(bind);
     if (binds && !frame.find("x-queue-name") && !asks_for_durability(frame))
         subscription.unused_queue = queue;
     if (destination->kind == Destination::Kind::topic) subscription.topic_queue = queue;
@@ -98,26 +98,26 @@ Session::Done Session::subscribe(const Frame& frame) {
     method.queue = queue;
     method.arguments = std::move(*arguments);
     consume(std::move(subscription), std::move(method));
-    if (binds && declare->auto_delete) request(bind);
-    add_receipt(frame);
+    if (binds && declare->auto_delete) context_.request(bind);
+    context_.add_receipt(frame);
     return {};
 }
 
-Checked<amqp::QueueDeclare> Session::subscribed_queue(
+Checked<amqp::QueueDeclare> Subscriptions::subscribed_queue(
     const Frame& frame, const Destination& destination) {
     if (destination.kind == Destination::Kind::existing_queue)
         return declaration_of({}, destination.kind, destination.key);
     if (destination.kind == Destination::Kind::queue) {
-        const auto known = remember_queue(frame, destination.key);
+        const auto known = context_.remember_queue(frame, destination.key);
         if (known.has_error()) return known.error();
         return **known;
     }
-    Checked<Bytes> name = subscription_queue(frame, destination.key, parts_.random);
+    Checked<Bytes> name = subscription_queue(frame, destination.key, context_.random);
     if (name.has_error()) return name.error();
     return declaration_of(frame, destination.kind, std::move(*name));
 }
 
-Session::Done Session::check_new_consumer(const Bytes& tag) const {
+Done Subscriptions::check_new_consumer(const Bytes& tag) const {
     if (!is_valid_name(tag))
         return Problem{
             "Invalid header", "A subscription's ID must be UTF-8 of at most 253 bytes.\n"};
@@ -126,17 +126,17 @@ Session::Done Session::check_new_consumer(const Bytes& tag) const {
             "Duplicated subscription identifier",
             fmt::format("A subscription identified by '{}' already exists.", tag),
             true};
-    const auto limit = parts_.options.consumers_per_channel_max;
+    const auto limit = context_.options.consumers_per_channel_max;
     if (!limit || slots_by_tag_.size() < *limit) return {};
     return problem_of(
         {amqp::ReplyCode::not_allowed,
          fmt::format("reached maximum ({}) of consumers per channel", *limit)});
 }
 
-ConsumerSlot Session::take_free_slot() {
+ConsumerSlot Subscriptions::take_free_slot() {
     // An open transaction may still settle deliveries of a slot's previous consumer.
     const auto found = std::find_if(free_slots_.rbegin(), free_slots_.rend(), [this](auto slot) {
-        return !extras_ || !extras_->deferred_by_slot.contains(slot);
+        return !deferred_by_slot_.contains(slot);
     });
     if (found == free_slots_.rend()) {
         subscriptions_.emplace_back();
@@ -147,19 +147,18 @@ ConsumerSlot Session::take_free_slot() {
     return slot;
 }
 
-void Session::consume(Subscription subscription, amqp::BasicConsume method) {
+void Subscriptions::consume(Subscription subscription, amqp::BasicConsume method) {
     const ConsumerSlot slot = take_free_slot();
     method.consumer_tag = subscription.tag;
     method.no_ack = subscription.mode == AckMode::automatic;
     slots_by_tag_.emplace(subscription.tag, slot);
     subscriptions_[slot - 1] = std::make_unique<Subscription>(std::move(subscription));
-    receipts_.on_request();
+    context_.receipts.on_request();
     awaited_slots_.push_back(slot);
-    submit(Consume{
-        parts_.id, kChannel, slot, std::make_unique<amqp::BasicConsume>(std::move(method))});
+    context_.core.consume(kChannel, slot, std::move(method));
 }
 
-Session::Done Session::unsubscribe(const Frame& frame) {
+Done Subscriptions::unsubscribe(const Frame& frame) {
     const Checked<Bytes> tag = consumer_tag_of(frame);
     if (tag.has_error()) return tag.error();
     const auto found = slots_by_tag_.find(*tag);
@@ -173,29 +172,48 @@ Session::Done Session::unsubscribe(const Frame& frame) {
     amqp::QueueDelete method;
     method.queue = subscription_at(found->second)->topic_queue;
     cancel(found->second);
-    if (asks_for_durability(frame) && !method.queue.empty()) request(std::move(method));
-    add_receipt(frame);
+    if (asks_for_durability(frame) && !method.queue.empty()) context_.request(std::move(method));
+    context_.add_receipt(frame);
     return {};
 }
 
-void Session::cancel(ConsumerSlot slot) {
+void Subscriptions::cancel(ConsumerSlot slot) {
     Subscription& one = *subscription_at(slot);
     const bool keeps = one.mode == AckMode::automatic;
     one.is_cancelling = true;
     slots_by_tag_.erase(one.tag);
-    receipts_.on_request();
+    context_.receipts.on_request();
     awaited_slots_.push_back(slot);
-    submit(Cancel{parts_.id, kChannel, slot, one.encoded, Bytes(one.tag), false, keeps});
+    context_.core.submit(
+        Cancel{context_.core.id(), kChannel, slot, one.encoded, Bytes(one.tag), false, keeps});
     requeue_unacked(one);
 }
 
+void Subscriptions::on_reply(const amqp::Method& method) {
+    if (std::holds_alternative<amqp::BasicCancelOk>(method)) {
+        on_cancelled(awaited_slots_.pop_front());
+    } else if (std::holds_alternative<amqp::BasicConsumeOk>(method)) {
+        if (Subscription* const one = subscription_at(awaited_slots_.pop_front()))
+            Bytes().swap(one->unused_queue);
+    }
+}
+
+void Subscriptions::delete_unused_queues() {
+    for (const auto& one : subscriptions_) {
+        if (!one || one->unused_queue.empty()) continue;
+        context_.core.open_channel(kCleanupChannel);
+        context_.request(amqp::QueueDelete{.queue = one->unused_queue}, kCleanupChannel);
+    }
+}
+
 /// No further delivery of the slot will come.
-void Session::on_cancelled(ConsumerSlot slot) {
-    for (const Deliver& delivery : pending_.take_slot(kChannel, slot)) encode(delivery);
+void Subscriptions::on_cancelled(ConsumerSlot slot) {
+    for (const Deliver& delivery : context_.core.pending().take_slot(kChannel, slot))
+        encode(delivery);
     const std::unique_ptr<Subscription> one = std::move(subscriptions_[slot - 1]);
     free_slots_.push_back(slot);
     if (!one->is_cancelled_by_broker) return;
-    send_error(
+    context_.send_error(
         {"Server cancelled subscription",
          fmt::format(
              "The server has canceled a subscription.\nNo more messages will be delivered for "
@@ -203,41 +221,34 @@ void Session::on_cancelled(ConsumerSlot slot) {
              describe_tag(one->tag))},
         {"subscription", ByteView(one->tag).substr(2)});
     // The next SEND gets a new temporary queue.
-    if (extras_) extras_->reply_queues.erase(one->tag.substr(2));
+    reply_queues_.erase(one->tag.substr(2));
 }
 
-void Session::apply(const ConsumerCancelled& cancelled) {
-    Subscription* const one = subscription_at(cancelled.slot);
+void Subscriptions::on_consumer_cancelled(ConsumerSlot slot) {
+    Subscription* const one = subscription_at(slot);
     if (!one || one->is_cancelling) return;
     one->is_cancelling = one->is_cancelled_by_broker = true;
     slots_by_tag_.erase(one->tag);
     requeue_unacked(*one);
-    on_cancelled(cancelled.slot);
+    on_cancelled(slot);
 }
 
-void Session::cancel_consumer(ChannelId /*channel*/, const Bytes& tag) {
+void Subscriptions::cancel_by_broker(const Bytes& tag) {
     const auto found = slots_by_tag_.find(tag);
-    if (!is_open() || found == slots_by_tag_.end()) return;
+    if (found == slots_by_tag_.end()) return;
     subscription_at(found->second)->is_cancelled_by_broker = true;
     cancel(found->second);
 }
 
 // Deliveries.
 
-void Session::on_delivery(Deliver&& delivery) {
-    if (state_ > State::closing) return;
-    if (state_ == State::closing || (pending_.empty() && output_.size() < kOutputAheadBytes))
-        return encode(delivery);
-    pending_.push(std::move(delivery));
-}
-
-void Session::encode(const Deliver& delivery) {
-    pending_.count_taken(delivery);
+void Subscriptions::encode(const Deliver& delivery) {
     Subscription* const to = subscription_at(delivery.slot);
     // The core has taken such a delivery back.
-    if (!to || (!delivery.no_ack && (to->is_cancelling || is_closed_in_core_))) return;
+    if (!to || (!delivery.no_ack && (to->is_cancelling || !context_.core.is_active()))) return;
     const Message& message = *delivery.message;
-    const Bytes id = fmt::format("{1}{0}{2}{0}{3}", kIdSeparator, to->tag, name_, ++last_tag_);
+    const Bytes id =
+        fmt::format("{1}{0}{2}{0}{3}", kIdSeparator, to->tag, context_.name, ++last_tag_);
     Bytes head;
     head.reserve(256 + message.properties().size());
     head += "MESSAGE\n";
@@ -246,32 +257,32 @@ void Session::encode(const Deliver& delivery) {
         head, "destination", format_destination(message.exchange(), message.routing_key()));
     append_header(head, "message-id", id);
     head += delivery.redelivered ? "redelivered:true\n" : "redelivered:false\n";
-    if (!delivery.no_ack && minor_version_ == 2) append_header(head, "ack", id);
+    if (!delivery.no_ack && context_.minor_version == 2) append_header(head, "ack", id);
     append_property_headers(head, message.properties());
     const ByteView body = message.body();
     append_length(head, body.size());
-    output_.append(head);
+    context_.output.append(head);
     if (body.size() >= kSharedBodyBytes)
-        output_.append_shared(delivery.message, body);
+        context_.output.append_shared(delivery.message, body);
     else
-        output_.append(body);
-    output_.append(kFrameEnd);
+        context_.output.append(body);
+    context_.output.append(kFrameEnd);
     if (!delivery.no_ack) to->unacked.push(last_tag_, delivery.slot, to->encoded++);
 }
 
-bool Session::skip_delivery(const Deliver& delivery) {
+bool Subscriptions::skip(const Deliver& delivery) {
     Subscription* const to = subscription_at(delivery.slot);
-    if (!is_open() || !to || to->is_cancelling) return false;
+    if (!to || to->is_cancelling) return false;
     if (!delivery.no_ack && delivery.index != to->encoded) return false;
     if (!delivery.no_ack) ++to->encoded;
-    pending_.count_taken(delivery);
     return true;
 }
 
 // Acknowledgements.
 
-Session::Done Session::acknowledge(const Frame& frame, Outcome outcome) {
-    const ByteView name = minor_version_ == 2 ? "id" : "message-id";
+Done Subscriptions::acknowledge(
+    const Frame& frame, Outcome outcome, const Checked<Settlements*>& transaction) {
+    const ByteView name = context_.minor_version == 2 ? "id" : "message-id";
     const std::optional<ByteView> text = frame.find(name);
     if (!text)
         return Problem{
@@ -287,46 +298,73 @@ Session::Done Session::acknowledge(const Frame& frame, Outcome outcome) {
         return Problem{
             "Subscription not found",
             fmt::format("Message with id \"{}\" has no subscription", *text)};
-    const Checked<Transaction*> transaction = transaction_of(frame);
     if (transaction.has_error()) return transaction.error();
     Subscription& from = *subscription_at(slot->second);
     const bool multiple = from.mode == AckMode::cumulative;
     std::vector<TagMap::Entry> deferred;
     if (*transaction) from.unacked.list(id->delivery_tag, multiple, deferred);
     const auto emit = [&](const DeliveryRun& run) {
-        if (!*transaction) settle(run, outcome);
+        if (!*transaction) context_.core.settle(kChannel, run, outcome);
     };
     // An ID of an earlier connection could acknowledge a message that the client has not seen.
-    if (id->session != name_ || !(multiple ? from.unacked.settle_through(id->delivery_tag, emit)
-                                           : from.unacked.settle_one(id->delivery_tag, emit)))
+    if (id->session != context_.name ||
+        !(multiple ? from.unacked.settle_through(id->delivery_tag, emit)
+                   : from.unacked.settle_one(id->delivery_tag, emit)))
         return problem_of(
             {amqp::ReplyCode::precondition_failed,
              fmt::format("unknown delivery tag {}", id->delivery_tag)});
-    for (const TagMap::Entry& one : deferred) (*transaction)->settlements.push_back({one, outcome});
-    if (!deferred.empty()) extras().deferred_by_slot[slot->second] += deferred.size();
-    add_receipt(frame);
+    for (const TagMap::Entry& one : deferred) (*transaction)->push_back({one, outcome});
+    if (!deferred.empty()) deferred_by_slot_[slot->second] += deferred.size();
+    context_.add_receipt(frame);
     return {};
 }
 
-void Session::settle(const DeliveryRun& run, Outcome outcome) {
-    submit(Settle(parts_.id, kChannel, run.slot, outcome, run.first, run.count));
-}
-
 /// A client cannot acknowledge the messages of a subscription that has ended.
-void Session::requeue_unacked(Subscription& subscription) {
+void Subscriptions::requeue_unacked(Subscription& subscription) {
     if (subscription.unacked.empty()) return;
-    subscription.unacked.settle_through(
-        0, [this](const DeliveryRun& run) { settle(run, Outcome::requeue); });
+    subscription.unacked.settle_through(0, [this](const DeliveryRun& run) {
+        context_.core.settle(kChannel, run, Outcome::requeue);
+    });
 }
 
-void Session::undo(const std::vector<Settlement>& settlements) {
+void Subscriptions::undo(const Settlements& settlements) {
     for (const auto& [delivery, outcome] : settlements) {
         Subscription* const from = subscription_at(delivery.slot);
         if (from && !from->is_cancelling)
             from->unacked.restore(delivery);
         else
-            settle({delivery.slot, delivery.index, 1}, Outcome::requeue);
+            context_.core.settle(kChannel, {delivery.slot, delivery.index, 1}, Outcome::requeue);
     }
+}
+
+void Subscriptions::release(const Settlements& settlements) {
+    for (const Settlement& one : settlements)
+        if (--deferred_by_slot_[one.delivery.slot] == 0) deferred_by_slot_.erase(one.delivery.slot);
+}
+
+std::vector<SlotProgress> Subscriptions::progress() const {
+    std::vector<SlotProgress> out;
+    for (ConsumerSlot slot = 1; slot <= subscriptions_.size(); ++slot) {
+        const Subscription* const one = subscription_at(slot);
+        if (one && one->mode != AckMode::automatic) out.push_back({kChannel, slot, one->encoded});
+    }
+    return out;
+}
+
+// Temporary queues.
+
+const Bytes* Subscriptions::reply_queue(ByteView temp_queue) const {
+    const auto found = reply_queues_.find(temp_queue);
+    return found == reply_queues_.end() ? nullptr : &found->second;
+}
+
+Done Subscriptions::check_new_reply_queue(ByteView temp_queue) const {
+    return check_new_consumer(fmt::format("T_{}", temp_queue));
+}
+
+void Subscriptions::add_reply_queue(ByteView temp_queue, const Bytes& queue) {
+    reply_queues_.emplace(temp_queue, queue);
+    consume({fmt::format("T_{}", temp_queue)}, {.queue = queue});
 }
 
 }  // namespace lvt::broker::stomp
