@@ -174,6 +174,13 @@ function(leveret_optional target part)
     endif()
 endfunction()
 
+# leveret_app_sources(SOURCE...): adds files of the current folder to the library of broker/app. They
+# read the same large headers, so they compile much sooner as one group.
+function(leveret_app_sources)
+    list(TRANSFORM ARGN PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/)
+    set_property(GLOBAL APPEND PROPERTY leveret_app_sources ${ARGN})
+endfunction()
+
 # Each folder includes itself and what stands above it here (tests/tidy checks it).
 add_subdirectory(protocol)
 add_subdirectory(storage)

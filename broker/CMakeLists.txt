@@ -33,7 +33,7 @@ leveret_library(leveret_command_lines COLD
     LIBRARIES leveret_config leveret_amqp_client)
 target_compile_definitions(leveret_command_lines PRIVATE LEVERET_VERSION="${PROJECT_VERSION}")
 
-foreach(folder IN LISTS folders ITEMS app)
+foreach(folder IN LISTS folders ITEMS control service app)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
         add_subdirectory(${folder})
     endif()

@@ -1,15 +1,11 @@
 # This folder builds the whole broker as a static library, as a shared one, and as the executable.
+get_property(sources GLOBAL PROPERTY leveret_app_sources)
 add_library(leveret_app STATIC
-    control/admin_control.cc
+    ${sources}
     application.cc
     application_opening.cc
     application_stop.cc
-    control/backup_control.cc
     broker.cc
-    control/broker_control.cc
-    control/cluster_control.cc
-    control/control_thread.cc
-    control/control_verb.cc
     embedding.cc
     test_broker/api_checks.cc
     test_broker/api_relay.cc
@@ -20,25 +16,12 @@ add_library(leveret_app STATIC
     test_broker/test_nodes.cc
     test_broker/test_server.cc
     test_broker/test_settings.cc
-    control/damage_control.cc
-    control/diagnostic_control.cc
-    control/link_control.cc
-    control/list_control.cc
-    control/operate_control.cc
-    control/parameter_control.cc
-    control/message_control.cc
-    control/quorum_control.cc
-    control/replica_control.cc
-    control/replica_requests.cc
-    control/stream_control.cc
-    control/recovery_control.cc
     services/kit_service.cc
     services/link_service.cc
     services/login_service.cc
     services/management_server.cc
     services/mqtt_service.cc
     services/prometheus_server.cc
-    services/service.cc
     services/service_list.cc
     services/sqs_server.cc
     services/stomp_service.cc)
@@ -52,12 +35,6 @@ leveret_optional(leveret_app LOGINS "login_service")
 leveret_optional(leveret_app KIT "^test_broker/|kit_service")
 if(NOT LEVERET_LINKS)
     target_sources(leveret_app PRIVATE services/absent_link_service.cc)
-endif()
-if(TARGET leveret_websocket)
-    target_sources(leveret_app PRIVATE services/protocol_listeners.cc)
-endif()
-if(TARGET leveret_http_server)
-    target_sources(leveret_app PRIVATE services/http_service.cc)
 endif()
 # It links the library of each folder in ../CMakeLists.txt, so a new part needs no entry here.
 foreach(part IN LISTS folders ITEMS http_server)

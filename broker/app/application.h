@@ -2,8 +2,8 @@
 // cluster member and the services in order, and stops them in reverse.
 #pragma once
 
-#include "broker/app/services/service.h"
 #include "broker/node/startup_definitions.h"
+#include "broker/service/service.h"
 
 #include <condition_variable>
 #include <deque>

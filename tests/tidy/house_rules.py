@@ -45,6 +45,9 @@ BROKER_SEES = {
     "bench": {"amqp_client", "config"},
     "node": {"management", "net", "amqp", "session", "core", "auth", "config"},
     "member": {"node", "ctl", "management", "net", "core", "config"},
+    "control": {"member", "node", "ctl", "management", "links", "sqs", "net", "core", "auth", "config"},
+    "service": {"control", "member", "node", "management", "http", "websocket", "metrics", "net", "core",
+                "config"},
     "include": set(),
 }
 SEES_ALL = {"broker/app", "bench", "tests"}
@@ -69,7 +72,8 @@ BANNED = [
     ("the system's randomness", re.compile(r"\brandom_device\b"),
      ("protocol/base/random.cc", "tests/", "bench/")),
     ("a thread", re.compile(r"\bstd::j?thread\b(?!::id)"),
-     ("broker/net/", "storage/", "broker/app/", "broker/node/", "broker/member/", "broker/bench/", "broker/ctl/", "tests/", "bench/",
+     ("broker/net/", "storage/", "broker/app/", "broker/node/", "broker/member/", "broker/control/",
+      "broker/service/", "broker/bench/", "broker/ctl/", "tests/", "bench/",
       "broker/client/worker", "broker/client/network_host", "broker/links/runtime/link_runner", "broker/logins/worker_pool")),
     ("a sleep", re.compile(r"\b(sleep_for|sleep_until|usleep|nanosleep)\b|(?<![\w.>:])sleep\s*\("),
      ()),

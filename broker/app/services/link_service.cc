@@ -1,6 +1,6 @@
 // LinkService runs a node's shovels and federation links.
-#include "broker/app/control/link_control.h"
 #include "broker/app/services/service_list.h"
+#include "broker/control/link_control.h"
 #include "broker/links/link_kinds.h"
 #include "broker/links/runtime/link_supervisor.h"
 #include "broker/management/controllers/endpoints.h"

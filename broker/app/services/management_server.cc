@@ -1,13 +1,13 @@
 // ManagementServer runs the HTTP API on a thread of its own, between its listeners and the core.
-#include "broker/app/control/replica_requests.h"
-#include "broker/app/services/http_service.h"
 #include "broker/app/services/service_list.h"
 #include "broker/config/load/load_config.h"
+#include "broker/control/replica_requests.h"
 #include "broker/management/api/oauth_login.h"
 #include "broker/management/api/slice_queue.h"
 #include "broker/management/controllers/endpoints.h"
 #include "broker/member/cluster_listing.h"
 #include "broker/member/stop_check.h"
+#include "broker/service/http_service.h"
 
 #include <algorithm>
 

@@ -1,8 +1,8 @@
 // The service that binds MQTT's ports, and keeps the node's registry of client IDs.
-#include "broker/app/services/protocol_listeners.h"
 #include "broker/app/services/service_list.h"
 #include "broker/core/topology/topology.h"
 #include "broker/mqtt/session/session.h"
+#include "broker/service/protocol_listeners.h"
 
 #include <boost/json/parse.hpp>
 

@@ -1,11 +1,11 @@
 // PrometheusServer serves the metrics on a thread of its own, between its listeners and the core.
-#include "broker/app/services/http_service.h"
 #include "broker/app/services/service_list.h"
 #include "broker/config/host/machine.h"
 #include "broker/http/parted_answer.h"
 #include "broker/management/api/http_login.h"
 #include "broker/management/json/global_parameters.h"
 #include "broker/metrics/scrape.h"
+#include "broker/service/http_service.h"
 #include "protocol/http/path.h"
 
 #include <algorithm>

@@ -1,7 +1,7 @@
 // Lists the services that a node can have.
 #pragma once
 
-#include "broker/app/services/service.h"
+#include "broker/service/service.h"
 
 namespace lvt::broker {
 

@@ -2,7 +2,7 @@
 // and runs the endpoint on the core's thread.
 #pragma once
 
-#include "broker/app/services/http_service.h"
+#include "broker/service/http_service.h"
 #include "broker/sqs/handler.h"
 #include "broker/sqs/random_stock.h"
 

@@ -1,6 +1,6 @@
 // The service that binds STOMP's ports.
-#include "broker/app/services/protocol_listeners.h"
 #include "broker/app/services/service_list.h"
+#include "broker/service/protocol_listeners.h"
 #include "broker/stomp/session.h"
 
 namespace lvt::broker {

@@ -1,9 +1,9 @@
 #include "broker/app/test_broker/test_server.h"
 
 #include "broker/app/embedding.h"
-#include "broker/app/services/http_service.h"
 #include "broker/app/test_broker/api_checks.h"
 #include "broker/app/test_broker/test_files.h"
+#include "broker/service/http_service.h"
 #include "protocol/base/random.h"
 #include "protocol/base/text.h"
 

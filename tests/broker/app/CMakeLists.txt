@@ -5,7 +5,7 @@ endif()
 leveret_test(leveret_app_test
     SOURCES
         broker_test.cc
-        services/service_test.cc
+        ../service/service_test.cc
         test_broker_test.cc
     LIBRARIES leveret_app leveret_net leveret_bench leveret_config leveret_discovery
     LABELS concurrent)

@@ -1,0 +1,22 @@
+# The node's replies to `leveret ctl`.
+leveret_app_sources(
+    admin_control.cc
+    backup_control.cc
+    broker_control.cc
+    cluster_control.cc
+    control_thread.cc
+    control_verb.cc
+    damage_control.cc
+    diagnostic_control.cc
+    list_control.cc
+    message_control.cc
+    operate_control.cc
+    parameter_control.cc
+    quorum_control.cc
+    recovery_control.cc
+    replica_control.cc
+    replica_requests.cc
+    stream_control.cc)
+if(LEVERET_LINKS)
+    leveret_app_sources(link_control.cc)
+endif()

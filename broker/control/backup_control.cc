@@ -1,0 +1,202 @@
+// The verb backup.
+#include "broker/config/host/data_dir.h"
+#include "broker/control/verb_groups.h"
+#include "broker/core/topology/topology.h"
+#include "broker/management/json/json_values.h"
+#include "broker/member/catch_up_barrier.h"
+#include "broker/node/data_directory.h"
+#include "broker/node/store_salvage.h"
+#include "storage/owned_entries.h"
+#include "storage/posix_fs.h"
+#include "storage/store_copy.h"
+
+#include <algorithm>
+#include <memory>
+#include <system_error>
+#include <utility>
+
+namespace lvt::broker {
+namespace {
+
+/// Returns whether `path` is `directory` or lies below it.
+bool is_inside(const std::filesystem::path& path, const std::filesystem::path& directory) {
+    std::error_code error;
+    const std::filesystem::path inner = std::filesystem::weakly_canonical(path, error);
+    const std::filesystem::path outer = std::filesystem::weakly_canonical(directory, error);
+    return std::mismatch(outer.begin(), outer.end(), inner.begin(), inner.end()).first ==
+           outer.end();
+}
+
+/// Lists the durable queues whose messages a copy of this node lacks, wholly or perhaps in part.
+boost::json::object backup_report(
+    const Topology& topology, const CatchUpBarrier::Outcome& outcome) {
+    boost::json::array missing;
+    boost::json::array incomplete;
+    topology.for_each_entry([&](const QueueEntry& queue) {
+        // The outcome has the shards as of the cut. This node may have joined others since.
+        const bool lags = outcome.lagging.contains(queue.home);
+        const bool is_kept = queue.shard != nullptr ? outcome.reached.contains(queue.home)
+                                                    : queue.record() != nullptr;
+        if (!queue.persistent || (is_kept && !lags)) return;
+        (lags ? incomplete : missing)
+            .push_back(boost::json::object{
+                {"vhost", json_text(queue.vhost->name())}, {"name", json_text(queue.name)}});
+    });
+    return {
+        {"definitions_complete", outcome.has_definitions},
+        {"missing_queues", std::move(missing)},
+        {"incomplete_queues", std::move(incomplete)}};
+}
+
+/// Requires that the outcome lacks definitions or has a lagging shard.
+std::string why_incomplete(const Topology& topology, const CatchUpBarrier::Outcome& outcome) {
+    if (!outcome.has_definitions) return "this node does not reach a majority of its cluster";
+    const QueueEntry* lagging = nullptr;
+    topology.for_each_entry([&](const QueueEntry& queue) {
+        if (lagging == nullptr && outcome.lagging.contains(queue.home)) lagging = &queue;
+    });
+    if (lagging == nullptr) return "a replica on this node is lagging";
+    return fmt::format(
+        "queue '{}' in vhost '{}' has no leader, or this node's replica is lagging",
+        lagging->name,
+        lagging->vhost->name());
+}
+
+struct BackupSource {
+    BackupSource(const ControlNode& node, LogSink& sink)
+        : barrier(node.core, node.thread, node.members), log(sink) {}
+
+    CatchUpBarrier barrier;
+    LogSink& log;
+    std::filesystem::path data_dir;
+    std::function<storage::DurableStore*()> store;
+};
+
+/// Backup runs one command. The store calls it on its own thread, possibly after the verbs are
+/// gone, and the core's loop does not run any more by then. So only that loop uses `source_`.
+class Backup : public std::enable_shared_from_this<Backup> {
+public:
+    Backup(BackupSource& source, std::filesystem::path target, ControlRequest request)
+        : source_(source),
+          log_(source.log),
+          loop_(request.node.thread.loop()),
+          target_(std::move(target)),
+          is_member_(request.node.members.ask != nullptr),
+          has_protocols_(!predates_protocols(source.data_dir)),
+          allows_incomplete_(request.args.contains("allow_incomplete")),
+          request_(std::move(request)) {}
+
+    /// The first wait spares the copy of the tables if the backup cannot be complete.
+    void begin() {
+        source_.barrier.wait([self = shared_from_this()](const Outcome& outcome) {
+            if (!self->accepts(outcome)) return self->reply({});
+            self->source_.store()->copy_to(
+                {self->target_,
+                 [self] { self->loop_.post([self] { self->catch_up(); }); },
+                 [self](Result<void> copied) { self->finish(std::move(copied)); }});
+        });
+    }
+
+private:
+    using Outcome = CatchUpBarrier::Outcome;
+
+    bool accepts(const Outcome& outcome) {
+        outcome_ = outcome;
+        return allows_incomplete_ || (outcome.has_definitions && outcome.lagging.empty());
+    }
+
+    /// A replica may have fallen behind while the tables were copied.
+    void catch_up() {
+        source_.barrier.wait_again(outcome_, [self = shared_from_this()](const Outcome& outcome) {
+            if (!self->accepts(outcome)) return self->source_.store()->end_copy(std::nullopt);
+            self->cut();
+        });
+    }
+
+    /// The copy of every message that is settled by now is committed, so the next wait covers it.
+    void cut() {
+        const storage::Lsn now = source_.store()->health().durable;
+        source_.barrier.wait_again(
+            outcome_, [self = shared_from_this(), now](const Outcome& outcome) {
+                self->cut_ = {now, outcome.reached};
+                self->source_.store()->end_copy(
+                    self->accepts(outcome) ? std::optional(now) : std::nullopt);
+            });
+    }
+
+    /// Runs on the store's thread. It uses `cut_` only after end_copy().
+    void finish(Result<void> made) {
+        std::set<cluster::NodeId> short_logs;
+        if (made.has_value()) {
+            made = is_member_ ? add_log_ends(short_logs) : mark_without_logs();
+            const bool is_usable = made.has_value() && (allows_incomplete_ || short_logs.empty());
+            if (is_usable && has_protocols_) made = mark_protocols(target_);
+            if (!is_usable) (void)storage::OwnedEntries(target_).remove({storage::EntryRole::data});
+        }
+        loop_.post([self = shared_from_this(), made, short_logs] {
+            self->outcome_.lagging.insert(short_logs.begin(), short_logs.end());
+            self->reply(made);
+        });
+    }
+
+    /// Moves the ends of the logs into the queues of the copy.
+    Result<void> add_log_ends(std::set<cluster::NodeId>& short_logs) const {
+        const Result<Salvaged> salvaged = salvage_store(side_store_options(target_), cut_, log_);
+        (void)storage::OwnedEntries(target_).remove({storage::EntryRole::bookkeeping});
+        if (salvaged.has_error()) return salvaged.error();
+        for (const auto& [shard, end] : cut_.ends)
+            if (salvaged->short_logs.contains(shard)) short_logs.insert(shard);
+        return {};
+    }
+
+    Result<void> mark_without_logs() const {
+        storage::PosixFs files;
+        const auto last = storage::StoreCopy::copied_up_to(files, target_);
+        if (last.has_error()) return last.error();
+        return storage::StoreCopy::mark_salvaged(files, target_, last->value_or(storage::Lsn{}));
+    }
+
+    void reply(const Result<void>& made) {
+        if (!accepts(outcome_))
+            return request_.fail(
+                why_incomplete(request_.topology(), outcome_) +
+                ", so the backup could lack confirmed data. --allow-incomplete copies what the "
+                "node has");
+        if (made.has_error()) return request_.fail(made.error().message, kExitSoftware);
+        request_.reply(backup_report(request_.topology(), outcome_));
+    }
+
+    BackupSource& source_;
+    LogSink& log_;
+    EventLoop& loop_;
+    const std::filesystem::path target_;
+    const bool is_member_;
+    const bool has_protocols_;
+    const bool allows_incomplete_;
+    const ControlRequest request_;
+    Outcome outcome_;
+    LogCut cut_;
+};
+
+void make_backup(BackupSource& source, const ControlRequest& request) {
+    const std::filesystem::path target(request.text("directory"));
+    if (!target.is_absolute())
+        return request.fail("the directory needs an absolute path", kExitUsage);
+    if (is_inside(target, source.data_dir))
+        return request.fail(target.string() + " lies in the data directory itself", kExitUsage);
+    if (!source.store()) return request.fail("this broker runs in memory only", kExitUsage);
+    std::make_shared<Backup>(source, target, request)->begin();
+}
+
+}  // namespace
+
+ControlVerbs backup_control_verbs(
+    const ControlNode& node, const std::filesystem::path& data_dir,
+    std::function<storage::DurableStore*()> store, LogSink& log) {
+    const auto source = std::make_shared<BackupSource>(node, log);
+    source->data_dir = data_dir;
+    source->store = std::move(store);
+    return {{"backup", with_state(source, make_backup), ControlVerb::not_for_test_brokers}};
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,157 @@
+#include "broker/service/http_service.h"
+
+#include "broker/config/host/descriptor_shares.h"
+#include "broker/config/host/machine.h"
+#include "broker/net/io/socket_address.h"
+#include "broker/net/tls/tls_stream.h"
+#include "storage/named_thread.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace lvt::broker {
+
+namespace {
+
+/// Limits the concurrent handshakes, which take about 50 KB each.
+constexpr std::size_t kHandshakesMax = 256;
+
+}  // namespace
+
+HttpService::HttpService(Parts parts, Ports ports)
+    : parts_(std::move(parts)),
+      ports_(std::move(ports)),
+      // A cluster node serves HTTP before it is a member, so that health checks can report that.
+      late_(
+          ports_.waits_for_definitions && !parts_.config.load_definitions.empty() &&
+          !wants_cluster(parts_.config)),
+      admission_(parts_.config.pre_login_connections_max, parts_.clock, parts_.log) {}
+
+Result<void> HttpService::bind() {
+    LVT_TRY(bind_port(ports_.plain, false));
+    LVT_TRY(bind_port(ports_.tls, true));
+    if (!ports_.tls) return {};
+    auto tls = TlsContext::load(ports_.tls_config, parts_.clock, parts_.log);
+    if (tls.has_error()) return std::move(tls).error();
+    tls_ = std::move(*tls);
+    return {};
+}
+
+Result<void> HttpService::bind_port(const std::optional<ListenAddress>& address, bool tls) {
+    if (!address) return {};
+    Result<std::shared_ptr<Listener>> listener = Listener::bind(
+        {.host = address->host,
+         .port = address->port,
+         .tls = tls,
+         .late = late_,
+         .descriptors_end = descriptor_shares(open_files_max()).http_end},
+        parts_.loop,
+        parts_.clock,
+        parts_.log);
+    if (listener.has_error())
+        return Error{
+            ErrorKind::invalid,
+            fmt::format(
+                "{}.{}.port: {}", ports_.keys, tls ? "ssl" : "tcp", listener.error().message)};
+    listeners_.push_back(std::move(*listener));
+    return {};
+}
+
+http::Server& HttpService::add_server(http::ServerOptions options, http::Handler& handler) {
+    options.memory = parts_.memory;
+    return *servers_.emplace_back(
+        std::make_unique<http::Server>(parts_.loop, parts_.clock, std::move(options), handler));
+}
+
+void HttpService::start_thread(const char* name) {
+    if (tls_) {
+        handshakes_ = std::make_unique<HandshakeThread>(
+            HandshakeOptions{
+                .timeout = parts_.config.tls_handshake_timeout, .begun_max = kHandshakesMax},
+            admission_,
+            parts_.clock,
+            parts_.log,
+            parts_.on_fatal);
+        handshakes_->start([this](Arrival arrival) {
+            // A posted function must be copyable.
+            auto shared = std::make_shared<Arrival>(std::move(arrival));
+            parts_.loop.post([this, shared] { adopt(std::move(*shared)); });
+        });
+    }
+    if (!late_) accept_soon();
+    thread_ = named_thread(name, [this] {
+        run_guarded(parts_.loop, parts_.on_fatal);
+        close();
+    });
+}
+
+void HttpService::adopt(Arrival arrival) {
+    const SocketEnd& remote = arrival.remote;
+    const std::string peer = host_and_port(remote.address, remote.port);
+    servers_.front()->adopt(
+        std::move(arrival.socket), {peer, remote.loopback, false}, std::move(arrival.tls));
+}
+
+Result<void> HttpService::open() {
+    const std::lock_guard lock(mutex_);
+    if (!late_ || closed_) return {};
+    for (const auto& listener : listeners_) LVT_TRY(listener->listen());
+    accept_soon();
+    return {};
+}
+
+void HttpService::accept_soon() {
+    parts_.loop.post([this] {
+        for (const auto& listener : listeners_)
+            listener->start([this, from = listener.get()](int fd) { accept(*from, fd); });
+    });
+}
+
+void HttpService::accept(const Listener& listener, int fd) {
+    Arrival arrival;
+    arrival.socket = OwnedFd(fd);
+    arrival.remote = listener.accepted_from();
+    if (!listener.tls()) return adopt(std::move(arrival));
+    auto admission = admission_.admit(arrival.remote.address);
+    if (!admission) return;
+    arrival.admission = std::move(*admission);
+    handshakes_->take(std::move(arrival), false, tls_);
+}
+
+void HttpService::close() {
+    {
+        const std::lock_guard lock(mutex_);
+        closed_ = true;
+        for (const auto& listener : listeners_) listener->close();
+    }
+    for (const auto& server : servers_) server->close();
+}
+
+void HttpService::suspend() {
+    {
+        const std::lock_guard lock(mutex_);
+        closed_ = true;
+    }
+    parts_.loop.post([listeners = listeners_] {
+        for (const auto& listener : listeners) listener->close();
+    });
+    if (handshakes_) handshakes_->drop_all();
+}
+
+void HttpService::stop() {
+    if (handshakes_) handshakes_->stop_and_join();
+    parts_.loop.stop();
+    if (thread_.joinable()) thread_.join();
+}
+
+void HttpService::describe(NodeDescription& out) const {
+    for (const auto& listener : listeners_) {
+        out.ports.push_back(listener->tls() ? ports_.tls_names : ports_.plain_names);
+        out.ports.back().address = listener->name();
+    }
+    if (tls_) std::ranges::copy(tls_->certificates(), std::back_inserter(out.certificates));
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,37 @@
+#include "broker/service/protocol_listeners.h"
+
+#include "broker/websocket/websocket_session.h"
+
+namespace lvt::broker {
+
+void listen_for_protocol(
+    NodeContext& node, const ProtocolPorts& ports, const std::string& name,
+    const SessionFactory& make_session, WebSocketOptions web) {
+    web.path = ports.web_path;
+    web.connections_max = ports.web_connections_max;
+    const ClientPorts::Protocol plain{
+        .name = name,
+        .keys = {},
+        .make_session = make_session,
+        .is_proxied = ports.proxy_protocol,
+        .is_optional = true,
+        .yields_memory = true};
+    const ClientPorts::Protocol wrapped{
+        .name = name,
+        .keys = {},
+        .make_session = over_websocket(std::move(web), make_session),
+        .is_proxied = ports.web_proxy_protocol,
+        .is_web = true,
+        .tls = &ports.web_tls,
+        .is_optional = true,
+        .yields_memory = true};
+    for (const ProtocolListener& one : ports.listeners) {
+        const Result<void> bound =
+            node.clients.listen({one.address}, one.tls, one.is_web ? wrapped : plain);
+        if (bound.has_value()) continue;
+        node.log.log(
+            LogLevel::warning, "{}: {}; the listener stays closed", one.key, bound.error().message);
+    }
+}
+
+}  // namespace lvt::broker
