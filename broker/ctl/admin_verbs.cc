@@ -112,7 +112,7 @@ constexpr std::string_view kPolicyUsage =
     "[--vhost <vhost>] [--priority <priority>] [--apply-to <apply-to>] <name> <pattern> "
     "<definition>";
 
-constexpr Verb kAdminVerbs[] = {
+constexpr CtlVerb kAdminVerbs[] = {
     {{"add_user", "<username> <password>", 1, 2, "pre-hashed-password"},
      "Creates a new user in the internal database",
      "Adding user \"{0}\" ...",
@@ -254,6 +254,6 @@ constexpr Verb kAdminVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> admin_verbs() { return kAdminVerbs; }
+std::span<const CtlVerb> admin_verbs() { return kAdminVerbs; }
 
 }  // namespace lvt::broker

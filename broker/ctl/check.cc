@@ -356,7 +356,7 @@ std::optional<ArgumentFault> check_period(const CtlOptions& options) {
     return check_counts(options, "within");
 }
 
-constexpr Verb kCheckVerbs[] = {
+constexpr CtlVerb kCheckVerbs[] = {
     {{"alarms"},
      "Lists resource alarms",
      "Asking node {node} to report any known resource alarms ...",
@@ -429,6 +429,6 @@ constexpr Verb kCheckVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> check_verbs() { return kCheckVerbs; }
+std::span<const CtlVerb> check_verbs() { return kCheckVerbs; }
 
 }  // namespace lvt::broker

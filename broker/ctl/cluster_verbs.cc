@@ -199,7 +199,7 @@ std::optional<ArgumentFault> check_join(const CtlOptions& options) {
     return std::nullopt;
 }
 
-constexpr Verb kClusterVerbs[] = {
+constexpr CtlVerb kClusterVerbs[] = {
     {{"cluster_status"},
      "Displays the nodes of the cluster",
      "Cluster status of node {node} ...",
@@ -247,6 +247,6 @@ constexpr Verb kClusterVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> cluster_verbs() { return kClusterVerbs; }
+std::span<const CtlVerb> cluster_verbs() { return kClusterVerbs; }
 
 }  // namespace lvt::broker

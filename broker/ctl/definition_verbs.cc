@@ -110,7 +110,7 @@ std::optional<ArgumentFault> check_export(const CtlOptions& options) {
         fmt::format("Bad argument: Directory {} does not exist", directory.string()), kExitData};
 }
 
-constexpr Verb kDefinitionVerbs[] = {
+constexpr CtlVerb kDefinitionVerbs[] = {
     {{"export_definitions",
       "<file_path | \"-\"> [--format json] [--timeout <timeout>]",
       1,
@@ -131,6 +131,6 @@ constexpr Verb kDefinitionVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> definition_verbs() { return kDefinitionVerbs; }
+std::span<const CtlVerb> definition_verbs() { return kDefinitionVerbs; }
 
 }  // namespace lvt::broker

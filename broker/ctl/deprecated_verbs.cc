@@ -35,7 +35,7 @@ int print_deprecated_check(VerbContext& context, json::array& rows) {
     return complain(context, {text, kExitUnavailable});
 }
 
-constexpr Verb kDeprecatedVerbs[] = {
+constexpr CtlVerb kDeprecatedVerbs[] = {
     {{"list_deprecated_features", "[--used]", 0, 0, "used"},
      "Lists the features that RabbitMQ 4.3 refuses, or the clients that use them",
      "",
@@ -48,6 +48,6 @@ constexpr Verb kDeprecatedVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> deprecated_verbs() { return kDeprecatedVerbs; }
+std::span<const CtlVerb> deprecated_verbs() { return kDeprecatedVerbs; }
 
 }  // namespace lvt::broker

@@ -142,7 +142,7 @@ int run_certificates(VerbContext& context) {
     return 0;
 }
 
-constexpr Verb kDiagnosticVerbs[] = {
+constexpr CtlVerb kDiagnosticVerbs[] = {
     {{"log_tail", "[--number|-N <number>]", 0, 0, "number"},
      "Prints the last lines of the log",
      "",
@@ -183,6 +183,6 @@ constexpr Verb kDiagnosticVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> diagnostic_verbs() { return kDiagnosticVerbs; }
+std::span<const CtlVerb> diagnostic_verbs() { return kDiagnosticVerbs; }
 
 }  // namespace lvt::broker

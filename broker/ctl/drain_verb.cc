@@ -312,7 +312,7 @@ int run_drain(VerbContext& context) {
     return DrainRun(context, connections, *record).run(*queues);
 }
 
-constexpr Verb kDrainVerbs[] = {
+constexpr CtlVerb kDrainVerbs[] = {
     {{"drain", "--from <amqp url> [--queue <pattern>] [--vhost <vhost>]", 0, 0, "from queue"},
      "Moves the messages that wait in another broker into the same queues here",
      "",
@@ -321,6 +321,6 @@ constexpr Verb kDrainVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> drain_verbs() { return kDrainVerbs; }
+std::span<const CtlVerb> drain_verbs() { return kDrainVerbs; }
 
 }  // namespace lvt::broker

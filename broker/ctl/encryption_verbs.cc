@@ -125,7 +125,7 @@ int run_list_ciphers(const CtlOptions& options, std::ostream& out, std::ostream&
     return 0;
 }
 
-constexpr Verb cipher_verb(
+constexpr CtlVerb cipher_verb(
     std::string_view name, std::string_view help, decltype(VerbAction::run_alone) run) {
     constexpr std::string_view kUsage =
         "<value> <passphrase> [--cipher <cipher>] [--hash <hash>] [--iterations <count>]";
@@ -136,7 +136,7 @@ constexpr Verb cipher_verb(
         {.run_alone = run, .check = check_cipher_options}};
 }
 
-constexpr Verb kEncryptionVerbs[] = {
+constexpr CtlVerb kEncryptionVerbs[] = {
     cipher_verb("encode", "Encrypts a value for advanced.config", run_encode<false>),
     cipher_verb("decode", "Decrypts a value of advanced.config", run_decode<false>),
     cipher_verb("encrypt_conf_value", "Encrypts a value for rabbitmq.conf", run_encode<true>),
@@ -149,6 +149,6 @@ constexpr Verb kEncryptionVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> encryption_verbs() { return kEncryptionVerbs; }
+std::span<const CtlVerb> encryption_verbs() { return kEncryptionVerbs; }
 
 }  // namespace lvt::broker

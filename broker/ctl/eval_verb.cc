@@ -119,7 +119,7 @@ int run_eval(VerbContext& context) {
     return 0;
 }
 
-constexpr Verb kEvalVerbs[] = {
+constexpr CtlVerb kEvalVerbs[] = {
     {{"eval", "<expression>", 0, kAnyNumber},
      "Answers the Erlang calls that deployment tools make, and refuses all others",
      "",
@@ -128,6 +128,6 @@ constexpr Verb kEvalVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> eval_verbs() { return kEvalVerbs; }
+std::span<const CtlVerb> eval_verbs() { return kEvalVerbs; }
 
 }  // namespace lvt::broker

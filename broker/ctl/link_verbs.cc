@@ -54,7 +54,7 @@ int run_delete_shovel(VerbContext& context) {
     return send_request(context, {{"args", json::array{"shovel", context.options.args.front()}}});
 }
 
-constexpr Verb kLinkVerbs[] = {
+constexpr CtlVerb kLinkVerbs[] = {
     {{"shovel_status", "[<column> ...]", 0, kAnyNumber},
      "Lists the shovels of the cluster",
      "Listing shovels ...",
@@ -79,6 +79,6 @@ constexpr Verb kLinkVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> link_verbs() { return kLinkVerbs; }
+std::span<const CtlVerb> link_verbs() { return kLinkVerbs; }
 
 }  // namespace lvt::broker

@@ -91,7 +91,7 @@ int list_connections_of(VerbContext& context, std::string_view protocol) {
     return context.print_table(rows, fmt::to_string(fmt::join(columns, " ")));
 }
 
-constexpr Verb kListVerbs[] = {
+constexpr CtlVerb kListVerbs[] = {
     {{"list_queues",
       "[--vhost <vhost>] [--online] [--offline] [--local] [--no-table-headers] [<column>, ...]",
       0,
@@ -153,7 +153,7 @@ constexpr Verb kListVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> list_verbs() { return kListVerbs; }
+std::span<const CtlVerb> list_verbs() { return kListVerbs; }
 
 int run_listing(VerbContext& context) {
     const std::vector<std::string> columns = columns_of(context.verb, context.options);

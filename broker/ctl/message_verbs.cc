@@ -52,7 +52,7 @@ int run_discard(VerbContext& context) {
     return context.print_table(rows->as_array(), "vhost name discarded");
 }
 
-constexpr Verb kMessageVerbs[] = {
+constexpr CtlVerb kMessageVerbs[] = {
     {{"peek_messages", "[--vhost <vhost>] <queue> [<count> [<text>]]", 1, 3},
      "Shows or searches the messages of a queue without consuming them",
      "Messages of queue '{0}' in vhost '{vhost}' ...",
@@ -90,6 +90,6 @@ constexpr Verb kMessageVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> message_verbs() { return kMessageVerbs; }
+std::span<const CtlVerb> message_verbs() { return kMessageVerbs; }
 
 }  // namespace lvt::broker

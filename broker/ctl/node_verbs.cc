@@ -109,7 +109,7 @@ std::optional<ArgumentFault> check_no_empty_word(const CtlOptions& options) {
 
 /// Runs one verb of the report, with all its columns.
 void report_one(VerbContext& context, std::string_view name, const std::string& vhost) {
-    const Verb& verb = *find_verb(name);
+    const CtlVerb& verb = *find_verb(name);
     CtlOptions options = context.options;
     options.verb = name;
     options.vhost = vhost;
@@ -146,7 +146,7 @@ std::optional<ArgumentFault> check_report(const CtlOptions& options) {
     return ArgumentFault{"Only report formatter is supported"};
 }
 
-constexpr Verb kNodeVerbs[] = {
+constexpr CtlVerb kNodeVerbs[] = {
     {{"set_cluster_name", "<name>", 1, 1},
      "Sets the cluster name",
      "Setting cluster name to {0} ...",
@@ -220,6 +220,6 @@ constexpr Verb kNodeVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> node_verbs() { return kNodeVerbs; }
+std::span<const CtlVerb> node_verbs() { return kNodeVerbs; }
 
 }  // namespace lvt::broker

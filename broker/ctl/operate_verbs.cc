@@ -183,7 +183,7 @@ int run_list_hashes(VerbContext& context) {
     return context.print_result(json::array{"sha512", "sha256", "md5"});
 }
 
-constexpr Verb kOperateVerbs[] = {
+constexpr CtlVerb kOperateVerbs[] = {
     {{"purge_queue", "<queue>", 1, 1},
      "Purges a queue (removes all messages in it)",
      "Purging queue '{0}' in vhost '{vhost}' ...",
@@ -249,6 +249,6 @@ constexpr Verb kOperateVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> operate_verbs() { return kOperateVerbs; }
+std::span<const CtlVerb> operate_verbs() { return kOperateVerbs; }
 
 }  // namespace lvt::broker

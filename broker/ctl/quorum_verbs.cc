@@ -136,7 +136,7 @@ std::optional<ArgumentFault> check_position(const CtlOptions& options) {
     return ArgumentFault{"\"position value must be a positive integer\""};
 }
 
-constexpr Verb kQuorumVerbs[] = {
+constexpr CtlVerb kQuorumVerbs[] = {
     {{"quorum_status", "[--vhost <vhost>] <queue>", 1, 1},
      "Displays quorum status of a quorum queue",
      "Status of quorum queue {0} on node {node} ...",
@@ -186,6 +186,6 @@ constexpr Verb kQuorumVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> quorum_verbs() { return kQuorumVerbs; }
+std::span<const CtlVerb> quorum_verbs() { return kQuorumVerbs; }
 
 }  // namespace lvt::broker

@@ -45,7 +45,7 @@ int print_route(VerbContext& context, json::value& reply) {
     return 0;
 }
 
-constexpr Verb kRouteVerbs[] = {
+constexpr CtlVerb kRouteVerbs[] = {
     {{"route", "[--vhost <vhost>] <exchange> <routing_key> [<headers>]", 2, 3},
      "Shows which queues a message would be routed to, without publishing it",
      "Checking where exchange '{0}' in vhost '{vhost}' sends a message with routing key '{1}' ...",
@@ -57,6 +57,6 @@ constexpr Verb kRouteVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> route_verbs() { return kRouteVerbs; }
+std::span<const CtlVerb> route_verbs() { return kRouteVerbs; }
 
 }  // namespace lvt::broker

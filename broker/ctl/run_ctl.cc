@@ -25,12 +25,12 @@ void print_usage(std::ostream& out, const std::string& program) {
         << program
         << " [--data-dir <dir>] [--node <node>] [--timeout <timeout>] [--quiet] [--silent] "
            "<command> [<command options>]\n\nAvailable commands:\n\n";
-    for (const Verb& verb : verbs()) out << fmt::format("   {:<37} {}\n", verb.name, verb.help);
+    for (const CtlVerb& verb : verbs()) out << fmt::format("   {:<37} {}\n", verb.name, verb.help);
     out << fmt::format(
         "\nUse '{} help <command>' to learn more about a specific command\n", program);
 }
 
-void print_usage_of(std::ostream& out, const std::string& program, const Verb& verb) {
+void print_usage_of(std::ostream& out, const std::string& program, const CtlVerb& verb) {
     out << fmt::format(
         "\nUsage\n\n{} [--data-dir <dir>] [--node <node>] [--quiet] {}{}{} [--timeout <timeout>] "
         "[--formatter <table|json|csv>]\n",
@@ -44,7 +44,7 @@ void print_usage_of(std::ostream& out, const std::string& program, const Verb& v
 }
 
 int usage_error(
-    std::ostream& err, const CtlOptions& options, const Verb& verb, const ArgumentFault& fault) {
+    std::ostream& err, const CtlOptions& options, const CtlVerb& verb, const ArgumentFault& fault) {
     err << "Error (argument validation): " << fault.text << "\nArguments given:\n\t"
         << hide_passwords(options.command_line) << '\n';
     print_usage_of(err, options.program, verb);
@@ -52,7 +52,7 @@ int usage_error(
 }
 
 /// Options that are not this verb's, and values that are none.
-std::optional<ArgumentFault> fault_in_options(const CtlOptions& options, const Verb& verb) {
+std::optional<ArgumentFault> fault_in_options(const CtlOptions& options, const CtlVerb& verb) {
     std::string invalid;
     for (const auto& [option, value] : options.invalid)
         invalid += fmt::format("\n{} : {}", option, value);
@@ -66,7 +66,7 @@ std::optional<ArgumentFault> fault_in_options(const CtlOptions& options, const V
     return ArgumentFault{"Invalid options for this command:" + invalid};
 }
 
-std::optional<ArgumentFault> fault_in_columns(const CtlOptions& options, const Verb& verb) {
+std::optional<ArgumentFault> fault_in_columns(const CtlOptions& options, const CtlVerb& verb) {
     std::vector<std::string> unknown;
     for (const std::string& column : split_columns(options.args))
         if (std::ranges::count(names_in(verb.action.columns), column) == 0)
@@ -77,7 +77,7 @@ std::optional<ArgumentFault> fault_in_columns(const CtlOptions& options, const V
 }
 
 /// Nothing: the arguments suit the verb.
-std::optional<ArgumentFault> fault_in_arguments(const CtlOptions& options, const Verb& verb) {
+std::optional<ArgumentFault> fault_in_arguments(const CtlOptions& options, const CtlVerb& verb) {
     if (const auto fault = fault_in_options(options, verb)) return fault;
     if (options.args.size() < verb.args_min) return ArgumentFault{"not enough arguments."};
     if (options.args.size() > verb.args_max) return ArgumentFault{"too many arguments."};
@@ -107,9 +107,9 @@ int unknown_verb(std::ostream& err, const CtlOptions& options) {
         return kExitUsage;
     }
     err << fmt::format("\nCommand '{}' not found. \n", options.verb);
-    const Verb* nearest = nullptr;
+    const CtlVerb* nearest = nullptr;
     std::size_t fewest = options.verb.size() / 3 + 1;
-    for (const Verb& verb : verbs()) {
+    for (const CtlVerb& verb : verbs()) {
         const std::size_t distance = edits(options.verb, verb.name);
         if (distance >= fewest) continue;
         nearest = &verb;
@@ -122,7 +122,8 @@ int unknown_verb(std::ostream& err, const CtlOptions& options) {
     return kExitUsage;
 }
 
-int app_is(std::string_view state, std::ostream& err, const CtlOptions& options, const Verb& verb) {
+int app_is(
+    std::string_view state, std::ostream& err, const CtlOptions& options, const CtlVerb& verb) {
     const bool running = state == "running";
     err << fmt::format(
         "Error: this command requires the 'rabbit' app to be {} on the target node. {} it with "
@@ -172,7 +173,8 @@ int skip_for_dry_run(const CtlOptions& options, std::ostream& out) {
     return 0;
 }
 
-int run_on_node(const CtlOptions& options, const Verb& verb, std::ostream& out, std::ostream& err) {
+int run_on_node(
+    const CtlOptions& options, const CtlVerb& verb, std::ostream& out, std::ostream& err) {
     Result<ControlClient> client = connect(options);
     if (client.has_error()) return no_node(err, options, client.error());
     VerbContext context{verb, options, *client, options.node, {}, out, err};
@@ -217,14 +219,14 @@ int run_ctl(int argc, const char* const* argv, std::ostream& out, std::ostream& 
     }
     if (options.program == "rabbitmq-plugins" && options.verb != "help")
         return run_plugins(options, out, err);
-    const Verb* const verb = find_verb(options.verb);
+    const CtlVerb* const verb = find_verb(options.verb);
     if (!verb) return unknown_verb(err, options);
     const auto fault = options.help ? std::nullopt : fault_in_arguments(options, *verb);
     if (fault) return usage_error(err, options, *verb, *fault);
     if (verb->name == "help" || options.help) {
-        const Verb* const asked = options.help           ? verb
-                                  : options.args.empty() ? nullptr
-                                                         : find_verb(options.args.front());
+        const CtlVerb* const asked = options.help           ? verb
+                                     : options.args.empty() ? nullptr
+                                                            : find_verb(options.args.front());
         if (asked)
             print_usage_of(out, options.program, *asked);
         else

@@ -81,7 +81,7 @@ int run_force_boot(const CtlOptions& options, std::ostream& out, std::ostream&) 
     return 0;
 }
 
-constexpr Verb kScriptVerbs[] = {
+constexpr CtlVerb kScriptVerbs[] = {
     {{"suspend_listeners"},
      "Closes the AMQP listeners; open connections stay",
      "Will suspend all client connection listeners on node {node}. The node will no longer accept "
@@ -179,7 +179,7 @@ constexpr AbsentVerbs kAbsentVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> script_verbs() { return kScriptVerbs; }
+std::span<const CtlVerb> script_verbs() { return kScriptVerbs; }
 
 std::string_view why_absent(std::string_view verb) {
     for (const AbsentVerbs& one : kAbsentVerbs)

@@ -144,7 +144,7 @@ int run_super_stream(VerbContext& context) {
     return send_request(context, std::move(args));
 }
 
-constexpr Verb kStreamVerbs[] = {
+constexpr CtlVerb kStreamVerbs[] = {
     {{"stream_status", "[--vhost <vhost>] <stream>", 1, 1},
      "Displays the status of a stream",
      "Status of stream {0} on node {node} ...",
@@ -206,6 +206,6 @@ constexpr Verb kStreamVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> stream_verbs() { return kStreamVerbs; }
+std::span<const CtlVerb> stream_verbs() { return kStreamVerbs; }
 
 }  // namespace lvt::broker

@@ -89,7 +89,7 @@ json::object arguments_of(const VerbAction& action, const CtlOptions& options, j
     return args;
 }
 
-constexpr Verb kVerbs[] = {
+constexpr CtlVerb kVerbs[] = {
     {{"help", "[<command>]", 0, 1}, "Displays usage information for a command"},
     {{"version"}, "Displays the tool's version"},
     {{"ping"},
@@ -171,7 +171,7 @@ int VerbContext::print_table(const json::array& rows, std::string_view columns) 
 }
 
 int run_verb(VerbContext& context) {
-    const Verb& verb = context.verb;
+    const CtlVerb& verb = context.verb;
     if (!verb.banner.empty()) context.banner(context.expand(verb.banner));
     return verb.action.run ? verb.action.run(context) : send_request(context);
 }
@@ -225,9 +225,9 @@ int finish(VerbContext& context) {
     return context.print_json(json::object{{"node", context.node}, {"result", "ok"}});
 }
 
-std::span<const Verb> verbs() {
-    static const std::vector<Verb> all = [] {
-        std::vector<Verb> gathered(std::begin(kVerbs), std::end(kVerbs));
+std::span<const CtlVerb> verbs() {
+    static const std::vector<CtlVerb> all = [] {
+        std::vector<CtlVerb> gathered(std::begin(kVerbs), std::end(kVerbs));
         for (const auto part :
              {check_verbs(),
               list_verbs(),
@@ -254,10 +254,10 @@ std::span<const Verb> verbs() {
     return all;
 }
 
-const Verb* find_verb(std::string_view name) {
+const CtlVerb* find_verb(std::string_view name) {
     const auto all = verbs();
-    const auto found =
-        std::find_if(all.begin(), all.end(), [&](const Verb& verb) { return verb.name == name; });
+    const auto found = std::find_if(
+        all.begin(), all.end(), [&](const CtlVerb& verb) { return verb.name == name; });
     return found == all.end() ? nullptr : &*found;
 }
 
@@ -273,7 +273,7 @@ std::vector<std::string> split_columns(const std::vector<std::string>& args) {
     return out;
 }
 
-std::vector<std::string> columns_of(const Verb& verb, const CtlOptions& options) {
+std::vector<std::string> columns_of(const CtlVerb& verb, const CtlOptions& options) {
     if (verb.args_max == kAnyNumber && !options.args.empty()) return split_columns(options.args);
     std::vector<std::string> columns = names_in(verb.action.columns);
     if (verb.action.columns_shown > 0) columns.resize(verb.action.columns_shown);

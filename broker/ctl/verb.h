@@ -20,12 +20,12 @@ inline constexpr Milliseconds kDefaultTimeout{60'000};
 /// As many arguments as there are.
 inline constexpr std::size_t kAnyNumber = 1000;
 
-struct Verb;
+struct CtlVerb;
 using ControlReply = boost::system::result<boost::json::value, ControlFailure>;
 
 /// What a verb works with. `client` is connected; `node` is the name of the node that answers.
 struct VerbContext {
-    const Verb& verb;
+    const CtlVerb& verb;
     const CtlOptions& options;
     ControlClient& client;
     std::string node;
@@ -107,35 +107,35 @@ struct VerbAction {
     std::string_view bare_errors = {};
 };
 
-struct Verb : VerbSyntax {
+struct CtlVerb : VerbSyntax {
     std::string_view help;
     /// The line that precedes the action. It is a pattern for VerbContext::expand().
     std::string_view banner = {};
     VerbAction action = {};
 };
 
-[[nodiscard]] std::span<const Verb> verbs();
+[[nodiscard]] std::span<const CtlVerb> verbs();
 // Its parts.
-[[nodiscard]] std::span<const Verb> check_verbs();
-[[nodiscard]] std::span<const Verb> list_verbs();
-[[nodiscard]] std::span<const Verb> operate_verbs();
-[[nodiscard]] std::span<const Verb> admin_verbs();
-[[nodiscard]] std::span<const Verb> definition_verbs();
-[[nodiscard]] std::span<const Verb> cluster_verbs();
-[[nodiscard]] std::span<const Verb> node_verbs();
-[[nodiscard]] std::span<const Verb> wait_verbs();
-[[nodiscard]] std::span<const Verb> deprecated_verbs();
-[[nodiscard]] std::span<const Verb> drain_verbs();
-[[nodiscard]] std::span<const Verb> route_verbs();
-[[nodiscard]] std::span<const Verb> link_verbs();
-[[nodiscard]] std::span<const Verb> message_verbs();
-[[nodiscard]] std::span<const Verb> quorum_verbs();
-[[nodiscard]] std::span<const Verb> stream_verbs();
-[[nodiscard]] std::span<const Verb> diagnostic_verbs();
-[[nodiscard]] std::span<const Verb> encryption_verbs();
-[[nodiscard]] std::span<const Verb> eval_verbs();
-[[nodiscard]] std::span<const Verb> script_verbs();
-[[nodiscard]] const Verb* find_verb(std::string_view name);
+[[nodiscard]] std::span<const CtlVerb> check_verbs();
+[[nodiscard]] std::span<const CtlVerb> list_verbs();
+[[nodiscard]] std::span<const CtlVerb> operate_verbs();
+[[nodiscard]] std::span<const CtlVerb> admin_verbs();
+[[nodiscard]] std::span<const CtlVerb> definition_verbs();
+[[nodiscard]] std::span<const CtlVerb> cluster_verbs();
+[[nodiscard]] std::span<const CtlVerb> node_verbs();
+[[nodiscard]] std::span<const CtlVerb> wait_verbs();
+[[nodiscard]] std::span<const CtlVerb> deprecated_verbs();
+[[nodiscard]] std::span<const CtlVerb> drain_verbs();
+[[nodiscard]] std::span<const CtlVerb> route_verbs();
+[[nodiscard]] std::span<const CtlVerb> link_verbs();
+[[nodiscard]] std::span<const CtlVerb> message_verbs();
+[[nodiscard]] std::span<const CtlVerb> quorum_verbs();
+[[nodiscard]] std::span<const CtlVerb> stream_verbs();
+[[nodiscard]] std::span<const CtlVerb> diagnostic_verbs();
+[[nodiscard]] std::span<const CtlVerb> encryption_verbs();
+[[nodiscard]] std::span<const CtlVerb> eval_verbs();
+[[nodiscard]] std::span<const CtlVerb> script_verbs();
+[[nodiscard]] const CtlVerb* find_verb(std::string_view name);
 /// Returns why the broker lacks this verb of RabbitMQ, or an empty string for any other word.
 [[nodiscard]] std::string_view why_absent(std::string_view verb);
 
@@ -149,7 +149,7 @@ int run_listing(VerbContext& context);
 /// Reads a list of a verb's row.
 [[nodiscard]] std::vector<std::string> names_in(std::string_view list);
 /// The columns that the command line asks for.
-[[nodiscard]] std::vector<std::string> columns_of(const Verb& verb, const CtlOptions& options);
+[[nodiscard]] std::vector<std::string> columns_of(const CtlVerb& verb, const CtlOptions& options);
 /// "name,messages" is two columns.
 [[nodiscard]] std::vector<std::string> split_columns(const std::vector<std::string>& args);
 

@@ -230,7 +230,7 @@ std::optional<ArgumentFault> check_count(const CtlOptions& options) {
     return ArgumentFault{"Bad argument: Argument must be a positive integer", kExitData};
 }
 
-constexpr Verb kWaitVerbs[] = {
+constexpr CtlVerb kWaitVerbs[] = {
     {{"wait", "[<pidfile>] [--pid|-P <pid>]", 0, 1, "pid"},
      "Waits for RabbitMQ node startup by monitoring a local PID file. See also 'rabbitmqctl "
      "await_online_nodes'",
@@ -252,6 +252,6 @@ constexpr Verb kWaitVerbs[] = {
 
 }  // namespace
 
-std::span<const Verb> wait_verbs() { return kWaitVerbs; }
+std::span<const CtlVerb> wait_verbs() { return kWaitVerbs; }
 
 }  // namespace lvt::broker

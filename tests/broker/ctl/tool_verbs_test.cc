@@ -94,7 +94,7 @@ TEST_F(ToolVerbs, AbsentVerbsSayWhy) {
     EXPECT_EQ(run({"observer"}), 64);
     EXPECT_EQ(
         err(), "Error:\nobserver does not exist in this broker: there is no Erlang runtime\n");
-    for (const Verb& verb : verbs()) EXPECT_EQ(why_absent(verb.name), "") << verb.name;
+    for (const CtlVerb& verb : verbs()) EXPECT_EQ(why_absent(verb.name), "") << verb.name;
     EXPECT_EQ(run({"force_boot"}), 0);
 }
 
@@ -104,7 +104,7 @@ TEST(VerbRows, PatternsExpandAndRequestsTakeOnlyRequiredOperands) {
         const auto vhost = fmt::arg("vhost", "v");
         return fmt::format(fmt::runtime(pattern), 0, 1, 2, node, vhost, fmt::arg("reply", "r"));
     };
-    for (const Verb& verb : verbs()) {
+    for (const CtlVerb& verb : verbs()) {
         SCOPED_TRACE(verb.name);
         EXPECT_EQ(find_verb(verb.name), &verb);
         EXPECT_NO_THROW((void)expand(verb.banner));
