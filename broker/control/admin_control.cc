@@ -18,11 +18,6 @@ namespace lvt::broker {
 namespace json = boost::json;
 using Require = ChangeDefinitions::Require;
 
-namespace {
-
-/// rabbitmqctl has three ways to report a missing user.
-enum class Wording { users, permissions, limits };
-
 void fail_for_user(const ControlRequest& request, ByteView name, Wording wording) {
     if (wording == Wording::limits)
         return request.fail(fmt::format("{{:no_such_user, \"{}\"}}", name));
@@ -31,8 +26,8 @@ void fail_for_user(const ControlRequest& request, ByteView name, Wording wording
 }
 
 void commit_changes(
-    const ControlRequest& request, std::vector<MetadataCommand> commands,
-    Require require = Require::nothing, Wording wording = Wording::users) {
+    const ControlRequest& request, std::vector<MetadataCommand> commands, Require require,
+    Wording wording) {
     const auto respond = [request, wording](const AdminReply& reply) {
         const Bytes& text = reply.text;
         switch (reply.outcome) {
@@ -58,6 +53,8 @@ void commit_changes(
     };
     request.administer(ChangeDefinitions{std::move(commands), require, false, "rmq-cli"}, respond);
 }
+
+namespace {
 
 /// Fails the request and returns nothing if the operand is not a JSON object.
 std::optional<amqp::Table> table_operand(const ControlRequest& request, std::size_t index) {

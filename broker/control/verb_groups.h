@@ -43,6 +43,15 @@ ControlVerbs recovery_control_verbs(
 ControlVerbs replica_control_verbs(EventLoop& loop);
 ControlVerbs stream_control_verbs();
 
+/// rabbitmqctl has three ways to report a missing user.
+enum class Wording : std::uint8_t { users, permissions, limits };
+void fail_for_user(const ControlRequest& request, ByteView name, Wording wording);
+/// Changes the definitions, and replies with the outcome.
+void commit_changes(
+    const ControlRequest& request, std::vector<MetadataCommand> commands,
+    ChangeDefinitions::Require require = ChangeDefinitions::Require::nothing,
+    Wording wording = Wording::users);
+
 /// Returns a handler that owns `state`, and calls a function or a method with it.
 template <class State, class Handler>
 auto with_state(std::shared_ptr<State> state, Handler handler) {

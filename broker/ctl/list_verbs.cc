@@ -72,25 +72,6 @@ json::value client_property(const json::value& table, std::string_view name) {
     return "";
 }
 
-/// Lists the connections whose protocol's name contains `protocol`.
-int list_connections_of(VerbContext& context, std::string_view protocol) {
-    const std::vector<std::string> columns = columns_of(context.verb, context.options);
-    json::array asked{"protocol"};
-    for (const std::string& name : columns) asked.emplace_back(connection_column(name));
-    const ControlReply reply = context.ask("list_connections", {{"columns", std::move(asked)}});
-    if (reply.has_error()) return complain(context, reply.error());
-    json::array rows;
-    for (const json::value& one : reply->as_array()) {
-        if (cell_text(one.at("protocol")).find(protocol) == std::string::npos) continue;
-        json::object& row = rows.emplace_back(json::object()).get_object();
-        for (const std::string& name : columns) {
-            const json::value& value = one.at(connection_column(name));
-            row[name] = name.ends_with("_id") ? client_property(value, name) : value;
-        }
-    }
-    return context.print_table(rows, fmt::to_string(fmt::join(columns, " ")));
-}
-
 constexpr CtlVerb kListVerbs[] = {
     {{"list_queues",
       "[--vhost <vhost>] [--online] [--offline] [--local] [--no-table-headers] [<column>, ...]",
@@ -154,6 +135,24 @@ constexpr CtlVerb kListVerbs[] = {
 }  // namespace
 
 std::span<const CtlVerb> list_verbs() { return kListVerbs; }
+
+int list_connections_of(VerbContext& context, std::string_view protocol) {
+    const std::vector<std::string> columns = columns_of(context.verb, context.options);
+    json::array asked{"protocol"};
+    for (const std::string& name : columns) asked.emplace_back(connection_column(name));
+    const ControlReply reply = context.ask("list_connections", {{"columns", std::move(asked)}});
+    if (reply.has_error()) return complain(context, reply.error());
+    json::array rows;
+    for (const json::value& one : reply->as_array()) {
+        if (cell_text(one.at("protocol")).find(protocol) == std::string::npos) continue;
+        json::object& row = rows.emplace_back(json::object()).get_object();
+        for (const std::string& name : columns) {
+            const json::value& value = one.at(connection_column(name));
+            row[name] = name.ends_with("_id") ? client_property(value, name) : value;
+        }
+    }
+    return context.print_table(rows, fmt::to_string(fmt::join(columns, " ")));
+}
 
 int run_listing(VerbContext& context) {
     const std::vector<std::string> columns = columns_of(context.verb, context.options);

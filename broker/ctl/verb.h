@@ -145,6 +145,8 @@ int run_verb(VerbContext& context);
 int send_request(VerbContext& context, boost::json::object args = {});
 /// Lists the columns that the command line asks for.
 int run_listing(VerbContext& context);
+/// Lists the connections whose protocol's name contains `protocol`.
+int list_connections_of(VerbContext& context, std::string_view protocol);
 
 /// Reads a list of a verb's row.
 [[nodiscard]] std::vector<std::string> names_in(std::string_view list);

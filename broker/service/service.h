@@ -11,7 +11,7 @@
 namespace lvt::broker {
 
 /// The node calls the first six functions in their order. It goes through its services in the order
-/// of service_list.cc, and for suspend() and stop() in reverse. A start that fails ends after bind()
+/// of features(), and for suspend() and stop() in reverse. A start that fails ends after bind()
 /// or attach(). A service is destroyed before the core: see NodeParts::keep().
 class Service {
 public:

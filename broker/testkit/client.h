@@ -106,6 +106,7 @@ struct Client {
     Bytes user;
     Bytes vhost;
     std::string_view protocol;
+    broker::ProtocolTraits traits;
     /// It has opened its virtual host, and has not begun to close.
     bool is_open = false;
     /// A fault rule has closed, cut or silenced the connection, or has closed one of its channels.
@@ -121,10 +122,8 @@ struct Client {
     std::map<broker::ChannelId, amqp::AmqpError> errors;
     std::map<broker::ChannelId, ClientChannel> channels;
 
-    /// STOMP and MQTT send the same commands as AMQP, so the kit treats all three alike.
-    bool has_socket() const {
-        return protocol == "amqp" || protocol == "stomp" || protocol == "mqtt";
-    }
+    /// All protocols send the same commands as AMQP, so the kit treats them alike.
+    bool has_socket() const { return protocol == "amqp" || !traits.family.empty(); }
     bool is_link() const {
         return name.starts_with("Shovel ") || name.starts_with("Federation link ");
     }

@@ -109,8 +109,8 @@ void FaultInjector::describe(
     } else if (const auto* const cancel = std::get_if<broker::Cancel>(&command)) {
         const auto found = channel.consumers.find(cancel->slot);
         if (found == channel.consumers.end()) {
-            // MQTT ends the read of a table with a cancel.
-            if (client.protocol == "mqtt") trigger.on = {};
+            // The read of a table ends with a cancel.
+            if (client.traits.stores_state) trigger.on = {};
             return;
         }
         trigger.queues.push_back(found->second.queue);

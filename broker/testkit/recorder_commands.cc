@@ -29,7 +29,7 @@ void Recorder::on_command(broker::LaneIndex lane, const broker::LaneCommand& any
     const broker::ChannelId id = channel_of(any);
     if (const auto* const open = std::get_if<broker::OpenVhost>(&any)) {
         client->vhost = open->request->vhost;
-        const char* const key = client->protocol == "mqtt" ? "client_id" : "connection_name";
+        const char* const key = client->traits.has_client_id ? "client_id" : "connection_name";
         const auto name = open->request->client_properties.find(key);
         if (const auto text = name ? name->string() : std::nullopt) client->name = *text;
     } else if (std::holds_alternative<broker::CloseSession>(any)) {
@@ -69,6 +69,7 @@ void Recorder::add_client(broker::LaneIndex lane, const broker::Login& login) {
     Client& client = clients_[{lane, login.session.slot, login.session.epoch}];
     client.id = login.session;
     client.user = request.user;
+    client.traits = request.traits;
     client.name = request.peer.empty() ? "HTTP API" : request.peer;
     const ByteView family = request.traits.family;
     client.protocol = lane == kSocketLane     ? (family.empty() ? "amqp" : family)

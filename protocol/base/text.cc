@@ -30,6 +30,13 @@ std::string lower_case(std::string_view text) {
     return out;
 }
 
+std::string upper_case(std::string_view text) {
+    std::string out(text);
+    for (char& c : out)
+        if (c >= 'a' && c <= 'z') c = static_cast<char>(c - 'a' + 'A');
+    return out;
+}
+
 bool equal_ignoring_case(std::string_view left, std::string_view right) {
     const auto same = [](char a, char b) { return lower_ascii(a) == lower_ascii(b); };
     return std::equal(left.begin(), left.end(), right.begin(), right.end(), same);

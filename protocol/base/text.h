@@ -7,6 +7,7 @@
 namespace lvt {
 
 [[nodiscard]] std::string lower_case(std::string_view text);
+[[nodiscard]] std::string upper_case(std::string_view text);
 [[nodiscard]] bool equal_ignoring_case(std::string_view left, std::string_view right);
 
 /// Removes the characters in `blanks` from both ends.

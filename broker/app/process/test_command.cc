@@ -5,6 +5,7 @@
 #include "broker/app/process/serve.h"
 #include "broker/app/test_broker/test_server.h"
 #include "broker/config/host/machine.h"
+#include "protocol/base/text.h"
 
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
@@ -77,16 +78,12 @@ private:
 
 std::vector<std::string> command_environment(const json::object& facts) {
     std::map<std::string, std::string> added;
-    for (const auto& [variable, key] :
-         {std::pair("AMQP_URL", "amqp_url"),
-          std::pair("LEVERET_HTTP_URL", "http_url"),
-          std::pair("LEVERET_SQS_URL", "sqs_url"),
-          std::pair("LEVERET_STOMP_URL", "stomp_url"),
-          std::pair("LEVERET_WEB_STOMP_URL", "web_stomp_url"),
-          std::pair("LEVERET_MQTT_URL", "mqtt_url"),
-          std::pair("LEVERET_WEB_MQTT_URL", "web_mqtt_url"),
-          std::pair("LEVERET_TOKEN", "token")})
-        added[variable] = facts.at(key).as_string();
+    added["LEVERET_TOKEN"] = facts.at("token").as_string();
+    for (const auto& fact : facts) {
+        if (!fact.key().ends_with("_url")) continue;
+        const std::string variable = upper_case(fact.key());
+        added[variable == "AMQP_URL" ? variable : "LEVERET_" + variable] = fact.value().as_string();
+    }
     if (const json::value* const file = facts.if_contains("ca_file"))
         added["LEVERET_CA_FILE"] = file->as_string();
     if (const json::value* const path = facts.at("nodes").at(0).as_object().if_contains("ctl_dir"))

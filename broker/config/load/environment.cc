@@ -7,6 +7,7 @@
 #include "broker/config/syntax/conf_file.h"
 #include "cluster/discovery/autocluster.h"
 #include "cluster/discovery/registry.h"
+#include "protocol/base/text.h"
 
 #include <fmt/format.h>
 
@@ -214,12 +215,10 @@ std::optional<std::string> marathon_address(
     }
     if (!source.empty() && source != "host") return {};
     std::string port = setting("marathon.static_port");
-    std::string name = setting("marathon.port_name");
+    const std::string name = setting("marathon.port_name");
     if (port.empty() && !name.empty()) {
         // "peer-port" is PORT_PEER-PORT: Marathon changes nothing but the case.
-        for (char& octet : name)
-            octet = static_cast<char>(std::toupper(static_cast<unsigned char>(octet)));
-        port = text_of(environment, "PORT_" + name);
+        port = text_of(environment, "PORT_" + upper_case(name));
     } else if (port.empty()) {
         const std::string index = setting("marathon.port_index");
         port = text_of(environment, "PORT" + (index.empty() ? "0" : index));

@@ -368,7 +368,7 @@ private:
         command.name = item.text("name");
         if (command.name.empty()) throw Fault{item.where() + ": field 'name' is empty"};
         if (is_table_name(command.name))
-            return ignore(fmt::format("queue '{}' is reserved for MQTT", command.name));
+            return ignore(fmt::format("queue '{}' {}", command.name, kTableRefusal));
         command.durable = item.flag("durable", true);
         command.auto_delete = item.flag("auto_delete", false);
         command.arguments = item.table("arguments");

@@ -7,6 +7,7 @@ namespace {
 
 TEST(Text, CaseConcernsOnlyAscii) {
     EXPECT_EQ(lower_case("AZ az@[\xc4"), "az az@[\xc4");
+    EXPECT_EQ(upper_case("AZ az`{\xe4"), "AZ AZ`{\xe4");
     EXPECT_TRUE(equal_ignoring_case("Content-Type", "content-TYPE"));
     EXPECT_FALSE(equal_ignoring_case("host", "hosts"));
     EXPECT_FALSE(equal_ignoring_case("\xc4", "\xe4"));
