@@ -1,0 +1,83 @@
+#include "broker/app/services/features.h"
+
+#include "broker/config/keys/key_rules.h"
+#include "broker/node/application_options.h"
+
+namespace lvt::broker {
+namespace {
+
+constexpr BuiltInPlugin kHttpApiPlugins[] = {
+    {"rabbitmq_management", "rabbitmq_management_agent"},
+    {"rabbitmq_management_agent", "rabbitmq_web_dispatch"},
+    {"rabbitmq_web_dispatch"},
+};
+
+constexpr BuiltInPlugin kMetricsPlugins[] = {{"rabbitmq_prometheus", "rabbitmq_management_agent"}};
+
+constexpr BuiltInPlugin kLinkPlugins[] = {
+    {"rabbitmq_exchange_federation", "rabbitmq_federation_common"},
+    {"rabbitmq_federation"},
+    {"rabbitmq_federation_common"},
+    {"rabbitmq_federation_management", "rabbitmq_federation"},
+    {"rabbitmq_federation_prometheus", "rabbitmq_federation"},
+    {"rabbitmq_queue_federation", "rabbitmq_federation_common"},
+    {"rabbitmq_shovel"},
+    {"rabbitmq_shovel_management", "rabbitmq_shovel"},
+    {"rabbitmq_shovel_prometheus", "rabbitmq_shovel"},
+};
+
+constexpr std::string_view kDiscoveryCommon = "rabbitmq_peer_discovery_common";
+constexpr BuiltInPlugin kDiscoveryPlugins[] = {
+    {"autocluster"},
+    {"rabbitmq_peer_discovery_aws", kDiscoveryCommon},
+    {kDiscoveryCommon},
+    {"rabbitmq_peer_discovery_consul", kDiscoveryCommon},
+    {"rabbitmq_peer_discovery_etcd", kDiscoveryCommon},
+    {"rabbitmq_peer_discovery_k8s", kDiscoveryCommon},
+};
+
+}  // namespace
+
+// Without a port, the HTTP API still serves the control socket and other members.
+constinit const Feature kHttpApiFeature{
+    .name = "management",
+    .title = "HTTP API",
+    .option = "LEVERET_HTTP_API",
+    .plugins = kHttpApiPlugins,
+    .key_rules = management_key_rules,
+#ifndef LEVERET_WITHOUT_HTTP_API
+    .make_service = make_management_server,
+    .inner_lanes = 1,
+#endif
+};
+
+constinit const Feature kMetricsFeature{
+    .name = "prometheus",
+    .title = "metrics",
+    .option = "LEVERET_METRICS",
+    .plugins = kMetricsPlugins,
+    .key_rules = prometheus_key_rules,
+    .is_wanted =
+        [](const ApplicationOptions& options) { return options.config.prometheus.is_served(); },
+#ifndef LEVERET_WITHOUT_METRICS
+    .make_service = make_prometheus_server,
+#endif
+};
+
+// In a build without links, the service only warns about the stored ones.
+constinit const Feature kLinksFeature{
+    .name = "links",
+    .title = "shovels and no federation",
+    .option = "LEVERET_LINKS",
+    .plugins = kLinkPlugins,
+    .make_service = make_link_service,
+};
+
+constinit const Feature kDiscoveryFeature{
+    .name = "cluster_formation",
+    .title = "cluster discovery but classic_config",
+    .option = "LEVERET_DISCOVERY",
+    .plugins = kDiscoveryPlugins,
+};
+
+}  // namespace lvt::broker

@@ -1,0 +1,12 @@
+// Describes the external login backends to the rest of the broker.
+#pragma once
+
+#include "broker/config/feature.h"
+
+namespace lvt::broker {
+
+extern const Feature kLoginsFeature;
+extern const Feature kLdapFeature;
+std::unique_ptr<Service> make_login_service(NodeContext& node);
+
+}  // namespace lvt::broker

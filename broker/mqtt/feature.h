@@ -1,0 +1,11 @@
+// Describes MQTT to the rest of the broker.
+#pragma once
+
+#include "broker/config/feature.h"
+
+namespace lvt::broker {
+
+extern const Feature kMqttFeature;
+std::unique_ptr<Service> make_mqtt_service(NodeContext& node);
+
+}  // namespace lvt::broker
