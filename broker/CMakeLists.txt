@@ -1,25 +1,12 @@
-# Left to right: each folder includes itself and what stands before it.
-set(folders core session amqp metrics net auth config http amqp_client links client management sqs testkit ctl node member)
+# Left to right: each folder includes itself and what stands before it. A folder that an option
+# leaves out adds only its descriptor.
+set(folders core session amqp metrics net auth config http amqp_client links client management ctl
+    node member control websocket service sqs stomp mqtt logins testkit)
 if(LEVERET_PROGRAM)
     list(APPEND folders bench)
 endif()
-if(NOT LEVERET_SQS)
-    list(REMOVE_ITEM folders sqs)
-endif()
-if(LEVERET_STOMP OR LEVERET_MQTT)
-    list(APPEND folders websocket)
-endif()
-if(LEVERET_STOMP)
-    list(APPEND folders stomp)
-endif()
-if(LEVERET_MQTT)
-    list(APPEND folders mqtt)
-endif()
-if(LEVERET_LOGINS)
-    list(APPEND folders logins)
-endif()
-if(NOT LEVERET_KIT)
-    list(REMOVE_ITEM folders testkit)
+if(NOT (LEVERET_STOMP OR LEVERET_MQTT))
+    list(REMOVE_ITEM folders websocket)
 endif()
 
 # Every command line. CLI11 has headers only, which take longer to compile than all that asks them: one group does.
@@ -33,7 +20,7 @@ leveret_library(leveret_command_lines COLD
     LIBRARIES leveret_config leveret_amqp_client)
 target_compile_definitions(leveret_command_lines PRIVATE LEVERET_VERSION="${PROJECT_VERSION}")
 
-foreach(folder IN LISTS folders ITEMS control service app)
+foreach(folder IN LISTS folders ITEMS app)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)
         add_subdirectory(${folder})
     endif()

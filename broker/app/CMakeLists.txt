@@ -16,23 +16,19 @@ add_library(leveret_app STATIC
     test_broker/test_nodes.cc
     test_broker/test_server.cc
     test_broker/test_settings.cc
-    services/kit_service.cc
     services/link_service.cc
-    services/login_service.cc
     services/management_server.cc
-    services/mqtt_service.cc
     services/prometheus_server.cc
-    services/service_list.cc
-    services/sqs_server.cc
-    services/stomp_service.cc)
+    services/features.cc
+    feature_list.cc)
 leveret_optional(leveret_app HTTP_API "management_server")
 leveret_optional(leveret_app METRICS "prometheus_server")
-leveret_optional(leveret_app SQS "sqs_")
-leveret_optional(leveret_app STOMP "stomp_")
-leveret_optional(leveret_app MQTT "mqtt_")
-leveret_optional(leveret_app LINKS "link_")
-leveret_optional(leveret_app LOGINS "login_service")
-leveret_optional(leveret_app KIT "^test_broker/|kit_service")
+leveret_optional(leveret_app SQS)
+leveret_optional(leveret_app STOMP)
+leveret_optional(leveret_app MQTT)
+leveret_optional(leveret_app LINKS "^services/link_")
+leveret_optional(leveret_app LOGINS)
+leveret_optional(leveret_app KIT "^test_broker/")
 if(NOT LEVERET_LINKS)
     target_sources(leveret_app PRIVATE services/absent_link_service.cc)
 endif()

@@ -1,7 +1,7 @@
 #include "broker/app/application.h"
 
 #include "broker/amqp/connection.h"
-#include "broker/app/services/service_list.h"
+#include "broker/config/feature.h"
 #include "broker/config/host/data_dir.h"
 #include "broker/node/data_directory.h"
 #include "broker/node/set_aside.h"
@@ -38,9 +38,13 @@ Result<std::unique_ptr<Application>> Application::start(const ApplicationOptions
 
 Result<void> Application::build() {
     const Config& config = node_.config;
-    const std::vector<ServiceKind> kinds = wanted_services(node_.options);
+    std::vector<const Feature*> wanted;
     std::size_t lanes = std::max(1u, config.io_threads);
-    for (const ServiceKind& kind : kinds) lanes += kind.inner_lanes;
+    for (const Feature* const one : features()) {
+        if (!one->make_service || (one->is_wanted && !one->is_wanted(node_.options))) continue;
+        wanted.push_back(one);
+        lanes += one->inner_lanes;
+    }
     const std::filesystem::path& data_dir = config.data_dir;
     const bool is_new = !data_dir.empty() && !holds_data(data_dir) && !belongs_to_cluster(data_dir);
     LVT_TRY(node_.make_core(lanes));
@@ -52,8 +56,8 @@ Result<void> Application::build() {
     const ClientPorts::Protocol amqp{"amqp", "listeners", make_amqp_session, config.proxy_protocol};
     LVT_TRY(node_.clients.listen(config.listeners, false, amqp));
     LVT_TRY(node_.clients.listen(config.tls_listeners, true, amqp));
-    for (const ServiceKind& kind : kinds)
-        LVT_TRY(node_.services.emplace_back(kind.make(node_))->bind());
+    for (const Feature* const one : wanted)
+        LVT_TRY(node_.services.emplace_back(one->make_service(node_))->bind());
 
     LVT_TRY(recover());
     if (is_new) LVT_TRY(mark_protocols(data_dir));

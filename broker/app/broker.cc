@@ -3,6 +3,7 @@
 
 #include "broker/app/application.h"
 #include "broker/app/embedding.h"
+#include "broker/app/feature_list.h"
 #include "broker/config/load/load_config.h"
 #include "leveret/client.h"
 
@@ -68,6 +69,7 @@ struct Broker::Running {
 };
 
 Result<Broker> Broker::start(BrokerOptions options) {
+    lvt::broker::install_built_in_features();
     lvt::broker::ConfigSources sources;
     sources.machine = lvt::broker::measure_machine();
     sources.ephemeral = true;  // loopback and a free port, unless the settings say otherwise

@@ -31,21 +31,18 @@ leveret_library(leveret_config COLD
         keys/login_key_rules.cc
         host/machine.cc
         keys/management_key_rules.cc
-        keys/mqtt_key_rules.cc
         keys/nearest_key.cc
         network.cc
         load/oauth_terms.cc
-        keys/optional_parts.cc
+        feature.cc
         load/plugins.cc
         host/port_owner.cc
         keys/prometheus_key_rules.cc
-        keys/protocol_key_rules.cc
+        keys/port_key_rules.cc
         load/protocol_ports.cc
-        keys/stomp_key_rules.cc
         keys/security_key_rules.cc
         load/settings_format.cc
         load/sources.cc
-        keys/sqs_key_rules.cc
         host/text_file.cc
         keys/tls_key_rules.cc
         load/tls_variables.cc

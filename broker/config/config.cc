@@ -12,4 +12,10 @@ bool wants_cluster(const Config& config) {
     });
 }
 
+const ProtocolPorts& Config::protocol(std::string_view name) const {
+    static const auto* const kNone = new ProtocolPorts();
+    const auto found = protocols.find(name);
+    return found == protocols.end() ? *kNone : found->second;
+}
+
 }  // namespace lvt::broker

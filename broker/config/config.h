@@ -16,12 +16,14 @@
 #include "protocol/base/log_sink.h"
 #include "protocol/base/result.h"
 
+#include <any>
 #include <cstdint>
 #include <filesystem>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <typeindex>
 #include <utility>
 #include <vector>
 
@@ -109,30 +111,28 @@ struct StorageOverrides {
     Milliseconds verify_interval{0};
 };
 
-/// Where Prometheus finds the metrics.
-struct PrometheusConfig {
-    /// Nothing: no port is opened.
+/// The two ports of an HTTP server. One that is empty is not opened.
+struct HttpPorts {
     std::optional<ListenAddress> listener;
     std::optional<ListenAddress> tls_listener;
     /// It belongs to tls_listener.
     TlsConfig tls;
+
+    bool is_served() const { return listener || tls_listener; }
+};
+
+/// Where Prometheus finds the metrics.
+struct PrometheusConfig : HttpPorts {
     /// Without a slash at its end.
     std::string path = "/metrics";
     /// There are the metrics of single objects, not only below /per-object.
     bool per_object = false;
     /// Only users who may watch the broker are told.
     bool login = false;
-
-    bool is_served() const { return listener || tls_listener; }
 };
 
 /// The HTTP API's listener and what it lets in.
-struct ManagementConfig {
-    /// Nothing: no port is opened.
-    std::optional<ListenAddress> listener;
-    std::optional<ListenAddress> tls_listener;
-    /// Of tls_listener.
-    TlsConfig tls;
+struct ManagementConfig : HttpPorts {
     /// In front of /api; "" or "/rabbit".
     std::string path_prefix;
     /// Origins whose pages may call; "*" stands for all.
@@ -149,24 +149,6 @@ struct ManagementConfig {
     std::map<std::string, std::string> headers;
 };
 
-/// Amazon SQS's API on the queues of one virtual host.
-struct SqsConfig {
-    /// Nothing: no port is opened.
-    std::optional<ListenAddress> listener;
-    std::optional<ListenAddress> tls_listener;
-    /// Of tls_listener.
-    TlsConfig tls;
-    std::string vhost = "/";
-    /// Clients of the machine itself need a key too.
-    bool keys_only = false;
-    /// Clients of other machines may use any key, and then act as the default user.
-    bool accepts_any_key = false;
-    /// A queue that a client names and that is not there is made.
-    bool creates_queues = false;
-
-    bool is_served() const { return listener || tls_listener; }
-};
-
 struct ProtocolListener {
     /// Messages about the listener name this key.
     std::string key;
@@ -176,7 +158,7 @@ struct ProtocolListener {
     bool is_web = false;
 };
 
-/// The listeners of STOMP or of MQTT.
+/// The listeners of a protocol other than AMQP.
 struct ProtocolPorts {
     /// It is empty if the node does not serve the protocol.
     std::vector<ProtocolListener> listeners;
@@ -187,9 +169,6 @@ struct ProtocolPorts {
     /// TLS without WebSocket follows Config::tls.
     TlsConfig web_tls;
 };
-
-struct MqttConfig;
-struct StompConfig;
 
 /// One value with where it came from, for `leveret config`.
 struct Setting {
@@ -301,18 +280,41 @@ struct Config {
     LogConfig log;
     PrometheusConfig prometheus;
     ManagementConfig management;
-    SqsConfig sqs;
-    ProtocolPorts stomp_ports;
-    ProtocolPorts mqtt_ports;
-    /// load_config() always sets these two.
-    std::shared_ptr<const StompConfig> stomp;
-    std::shared_ptr<const MqttConfig> mqtt;
+    /// These two have an entry for each feature with such ports, under its name (feature.h).
+    std::map<std::string, HttpPorts, std::less<>> http_ports;
+    std::map<std::string, ProtocolPorts, std::less<>> protocols;
+    /// Use of() and change().
+    std::map<std::type_index, std::any> feature_settings;
 
     /// Every key with its effective value, sorted by key. Secrets are masked.
     std::vector<Setting> settings;
     /// Lines to log at start: keys without effect here, keys of later parts.
     std::vector<std::string> warnings;
+
+    /// Returns the settings that a feature keeps in a struct of its own, or its defaults.
+    template <class Settings>
+    const Settings& of() const {
+        static const auto* const kDefaults = new Settings();
+        const auto found = feature_settings.find(typeid(Settings));
+        return found == feature_settings.end() ? *kDefaults
+                                               : std::any_cast<const Settings&>(found->second);
+    }
+    template <class Settings>
+    Settings& change() {
+        return std::any_cast<Settings&>(
+            feature_settings.try_emplace(typeid(Settings), Settings()).first->second);
+    }
+    /// Returns no listeners for an unknown name.
+    const ProtocolPorts& protocol(std::string_view name) const;
 };
+
+/// Calls `visit(const std::string& name, HttpPorts&)` for each HTTP server. `config` may be const.
+template <class AnyConfig, class Visit>
+void for_each_http_ports(AnyConfig& config, Visit visit) {
+    visit("management", config.management);
+    visit("prometheus", config.prometheus);
+    for (auto& [name, ports] : config.http_ports) visit(name, ports);
+}
 
 /// Returns whether the node listens for peers: it has cluster.listener or peer discovery.
 [[nodiscard]] bool wants_cluster(const Config& config);

@@ -1,4 +1,9 @@
 # The login backends other than `internal`.
+leveret_app_sources(feature.cc)
+if(NOT LEVERET_LOGINS)
+    return()
+endif()
+leveret_app_sources(service.cc)
 find_package(Boost 1.81 REQUIRED COMPONENTS json)
 find_package(CURL REQUIRED)
 leveret_library(leveret_logins COLD

@@ -1,4 +1,9 @@
 # MQTT without its socket: packets become commands for the core, and effects become packets.
+leveret_app_sources(feature.cc)
+if(NOT LEVERET_MQTT)
+    return()
+endif()
+leveret_app_sources(service.cc)
 leveret_library(leveret_mqtt
     SOURCES
         client_registry.cc

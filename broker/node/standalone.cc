@@ -107,15 +107,12 @@ bool is_on_loopback(const ListenAddress& address) {
 }
 
 bool listens_only_on_loopback(const Config& config) {
-    for (const auto* const address :
-         {&config.management.listener,
-          &config.management.tls_listener,
-          &config.prometheus.listener,
-          &config.prometheus.tls_listener,
-          &config.sqs.listener,
-          &config.sqs.tls_listener}) {
-        if (*address && !is_on_loopback(**address)) return false;
-    }
+    bool is_exposed = false;
+    for_each_http_ports(config, [&](const std::string&, const HttpPorts& ports) {
+        for (const auto& address : {ports.listener, ports.tls_listener})
+            is_exposed = is_exposed || (address && !is_on_loopback(*address));
+    });
+    if (is_exposed) return false;
     return std::ranges::all_of(config.listeners, is_on_loopback) &&
            std::ranges::all_of(config.tls_listeners, is_on_loopback);
 }

@@ -30,10 +30,10 @@ HttpService::HttpService(Parts parts, Ports ports)
       admission_(parts_.config.pre_login_connections_max, parts_.clock, parts_.log) {}
 
 Result<void> HttpService::bind() {
-    LVT_TRY(bind_port(ports_.plain, false));
-    LVT_TRY(bind_port(ports_.tls, true));
-    if (!ports_.tls) return {};
-    auto tls = TlsContext::load(ports_.tls_config, parts_.clock, parts_.log);
+    LVT_TRY(bind_port(ports_.addresses.listener, false));
+    LVT_TRY(bind_port(ports_.addresses.tls_listener, true));
+    if (!ports_.addresses.tls_listener) return {};
+    auto tls = TlsContext::load(ports_.addresses.tls, parts_.clock, parts_.log);
     if (tls.has_error()) return std::move(tls).error();
     tls_ = std::move(*tls);
     return {};

@@ -24,9 +24,7 @@ public:
     struct Ports {
         /// The configuration keys of the ports start with this word, for example "management".
         const char* keys;
-        std::optional<ListenAddress> plain;
-        std::optional<ListenAddress> tls;
-        const TlsConfig& tls_config;
+        const HttpPorts& addresses;
         /// These describe the two ports, without their addresses.
         PortDescription plain_names;
         PortDescription tls_names;

@@ -5,8 +5,9 @@
 namespace lvt::broker {
 
 void listen_for_protocol(
-    NodeContext& node, const ProtocolPorts& ports, const std::string& name,
-    const SessionFactory& make_session, WebSocketOptions web) {
+    NodeContext& node, const std::string& name, const SessionFactory& make_session,
+    WebSocketOptions web) {
+    const ProtocolPorts& ports = node.config.protocol(name);
     web.path = ports.web_path;
     web.connections_max = ports.web_connections_max;
     const ClientPorts::Protocol plain{

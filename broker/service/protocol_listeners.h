@@ -1,4 +1,4 @@
-// Binds the listeners of STOMP or MQTT.
+// Binds the listeners of a protocol.
 #pragma once
 
 #include "broker/service/service.h"
@@ -7,9 +7,9 @@
 namespace lvt::broker {
 
 /// A listener that cannot be bound is only a warning, because its keys had no effect in earlier
-/// versions. `name` is "stomp" or "mqtt". The path and the limit of `web` are taken from `ports`.
+/// versions. `name` is the feature's. The path and the limit of `web` come from the configuration.
 void listen_for_protocol(
-    NodeContext& node, const ProtocolPorts& ports, const std::string& name,
-    const SessionFactory& make_session, WebSocketOptions web);
+    NodeContext& node, const std::string& name, const SessionFactory& make_session,
+    WebSocketOptions web);
 
 }  // namespace lvt::broker

@@ -1,4 +1,9 @@
 # Amazon SQS's API: its two protocols, and what its actions do to queues.
+leveret_app_sources(feature.cc)
+if(NOT LEVERET_SQS)
+    return()
+endif()
+leveret_app_sources(server.cc)
 find_package(Boost 1.81 REQUIRED COMPONENTS json)
 
 leveret_library(leveret_sqs CORE_HEADERS

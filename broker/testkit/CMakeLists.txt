@@ -1,3 +1,8 @@
+leveret_app_sources(feature.cc)
+if(NOT LEVERET_KIT)
+    return()
+endif()
+leveret_app_sources(service.cc)
 leveret_library(leveret_testkit COLD CORE_HEADERS
     SOURCES
         client.cc

@@ -1,6 +1,7 @@
 // Implements leveret/leveret.h with leveret::Broker and leveret::TestBroker.
+#include "broker/app/feature_list.h"
 #include "broker/app/library/c_broker.h"
-#include "broker/config/keys/optional_parts.h"
+#include "broker/config/feature.h"
 #include "broker/config/syntax/conf_file.h"
 #include "broker/config/values.h"
 #include "leveret/broker.h"
@@ -43,6 +44,7 @@ leveret::Reply not_a_test_broker() {
 #ifdef LEVERET_WITHOUT_KIT
 
 leveret_broker* start_test_broker(const char* /*settings*/) {
+    lvt::broker::install_built_in_features();
     throw std::runtime_error(lvt::broker::missing_part("LEVERET_KIT"));
 }
 

@@ -1,9 +1,9 @@
 #include "broker/app/process/doctor.h"
 
 #include "broker/amqp_client/server_greeting.h"
+#include "broker/config/feature.h"
 #include "broker/config/host/data_dir.h"
 #include "broker/config/host/machine.h"
-#include "broker/config/keys/optional_parts.h"
 #include "broker/config/values.h"
 #include "broker/ctl/control_client.h"
 #include "broker/member/cluster_server.h"
@@ -47,10 +47,8 @@ std::vector<Port> ports_of(const Config& config) {
         all.push_back({{"listeners.tcp.default", one}, true});
     for (const ListenAddress& one : config.tls_listeners)
         all.push_back({{"listeners.ssl.default", one}});
-    for (const OptionalPart& part : optional_parts()) {
-        if (!part.ports) continue;
-        for (const ConfiguredPort& port : part.ports(config)) all.push_back({port});
-    }
+    for (const Feature* const feature : features())
+        for (const ConfiguredPort& port : ports_of(*feature, config)) all.push_back({port});
     // A blank node can start without a listener that only its secret implies.
     if (wants_cluster(config) &&
         (!config.cluster_listener_is_implied || belongs_to_cluster(config.data_dir))) {

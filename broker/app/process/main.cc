@@ -1,4 +1,5 @@
 // The executable `leveret`: parses argv and hands over.
+#include "broker/app/feature_list.h"
 #include "broker/app/process/command_line.h"
 #include "broker/app/process/doctor.h"
 #include "broker/app/process/hidden_arguments.h"
@@ -6,8 +7,8 @@
 #include "broker/app/process/serve.h"
 #include "broker/app/process/test_command.h"
 #include "broker/bench/bench.h"
+#include "broker/config/feature.h"
 #include "broker/config/host/machine.h"
-#include "broker/config/keys/optional_parts.h"
 #include "broker/config/load/load_config.h"
 #include "broker/ctl/run_ctl.h"
 #include "storage/owned_entries.h"
@@ -67,6 +68,7 @@ int print_files(const lvt::broker::CommandLine& line) {
 }
 
 int run(int argc, char** argv) {
+    lvt::broker::install_built_in_features();
     if (lvt::broker::acts_as_ctl(argv[0])) return lvt::broker::run_ctl(argc, argv);
     // These have command lines of their own.
     const std::string_view verb = argc > 1 ? argv[1] : "";

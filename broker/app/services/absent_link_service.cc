@@ -1,7 +1,8 @@
 // Replaces link_service.cc in a build without links.
-#include "broker/app/services/service_list.h"
-#include "broker/config/keys/optional_parts.h"
+#include "broker/app/services/features.h"
+#include "broker/config/feature.h"
 #include "broker/core/definitions/link_records.h"
+#include "broker/service/service.h"
 
 namespace lvt::broker {
 namespace {

@@ -1,5 +1,5 @@
 // LinkService runs a node's shovels and federation links.
-#include "broker/app/services/service_list.h"
+#include "broker/app/services/features.h"
 #include "broker/control/link_control.h"
 #include "broker/links/link_kinds.h"
 #include "broker/links/runtime/link_supervisor.h"
@@ -8,6 +8,7 @@
 #include "broker/management/views/link_rows.h"
 #include "broker/member/peer_facts.h"
 #include "broker/metrics/link_metrics.h"
+#include "broker/service/service.h"
 #include "cluster/node/peer.h"
 #include "storage/posix_fs.h"
 #include "storage/store_copy.h"

@@ -1,5 +1,5 @@
 // ManagementServer runs the HTTP API on a thread of its own, between its listeners and the core.
-#include "broker/app/services/service_list.h"
+#include "broker/app/services/features.h"
 #include "broker/config/load/load_config.h"
 #include "broker/control/replica_requests.h"
 #include "broker/management/api/oauth_login.h"
@@ -47,12 +47,7 @@ public:
     ManagementServer(NodeContext& node, const ManagementConfig& config)
         : HttpService(
               node, node.message_clock,
-              {"management",
-               config.listener,
-               config.tls_listener,
-               config.tls,
-               {"http", "http"},
-               {"https", "https"}}),
+              {"management", config, {"http", "http"}, {"https", "https"}}),
           node_(node) {}
 
     void attach() override {

@@ -1,5 +1,5 @@
 // PrometheusServer serves the metrics on a thread of its own, between its listeners and the core.
-#include "broker/app/services/service_list.h"
+#include "broker/app/services/features.h"
 #include "broker/config/host/machine.h"
 #include "broker/http/parted_answer.h"
 #include "broker/management/api/http_login.h"
@@ -69,8 +69,11 @@ public:
     PrometheusServer(NodeContext& node, const PrometheusConfig& config)
         : HttpService(
               node, node.clock,
-              {"prometheus", config.listener, config.tls_listener, config.tls,
-               {"http/prometheus", "prometheus"}, {"https/prometheus", "prometheus+tls"}, false}),
+              {"prometheus",
+               config,
+               {"http/prometheus", "prometheus"},
+               {"https/prometheus", "prometheus+tls"},
+               false}),
           node_(node) {}
 
     void start() override {

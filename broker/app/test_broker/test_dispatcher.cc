@@ -108,9 +108,8 @@ json::object describe_node(const TestNodes& nodes, unsigned index) {
         {"state", status.state},
         {"isolated", status.isolated},
         {"amqp_url", status.amqp_url},
-        {"management_url", status.management_url},
-        {"sqs_url", status.sqs_url}};
-    for (const auto& [key, url] : status.protocol_urls) out[key] = url;
+        {"management_url", status.management_url}};
+    for (const auto& [key, url] : status.feature_urls) out[key] = url;
     if (!status.ctl_dir.empty()) out["ctl_dir"] = status.ctl_dir;
     if (!status.failure.empty()) out["failure"] = status.failure;
     return out;
@@ -124,8 +123,8 @@ http::Response test_error(unsigned status, std::string_view error, std::string_v
 
 json::object TestDispatcher::describe() const {
     const TestNodeStatus first = nodes_.status(0);
-    json::object out{{"amqp_url", first.amqp_url}, {"sqs_url", first.sqs_url}};
-    for (const auto& [key, url] : first.protocol_urls) out[key] = url;
+    json::object out{{"amqp_url", first.amqp_url}};
+    for (const auto& [key, url] : first.feature_urls) out[key] = url;
     for (const auto& fact : facts_) out[fact.key()] = fact.value();
     json::array& all = out["nodes"].emplace_array();
     for (unsigned i = 0; i < nodes_.size(); ++i) all.push_back(describe_node(nodes_, i));

@@ -39,15 +39,26 @@ std::string protocol_url(const ProtocolPorts& ports, std::string_view name, bool
         is_web ? ports.web_path : "");
 }
 
-/// Makes all listeners of AMQP, STOMP and MQTT use TLS, so that no test passes without it.
+std::map<std::string, std::string> feature_urls(const Config& config) {
+    std::map<std::string, std::string> out;
+    for (const auto& [name, ports] : config.http_ports)
+        out[name + "_url"] = local_http_url(*ports.listener);
+    for (const auto& [name, ports] : config.protocols) {
+        out[name + "_url"] = protocol_url(ports, name, false);
+        out["web_" + name + "_url"] = protocol_url(ports, name, true);
+    }
+    return out;
+}
+
+/// Makes all listeners of all protocols use TLS, so that no test passes without it.
 void use_tls(Config& config, const TestFiles& files) {
     for (ListenAddress& address : std::exchange(config.listeners, {}))
         config.tls_listeners.push_back(std::move(address));
     config.tls.identity = {};
     config.tls.identity.certfile = files.server_file();
-    for (ProtocolPorts* const ports : {&config.stomp_ports, &config.mqtt_ports}) {
-        ports->web_tls = config.tls;
-        for (ProtocolListener& one : ports->listeners) one.tls = true;
+    for (auto& [name, ports] : config.protocols) {
+        ports.web_tls = config.tls;
+        for (ProtocolListener& one : ports.listeners) one.tls = true;
     }
 }
 
@@ -103,12 +114,7 @@ Result<void> TestNodes::open(
         for (ListenAddress* const address : client_addresses(node.config))
             LVT_TRY(reserve(node, *address));
         node.status.management_url = local_http_url(*node.config.management.listener);
-        node.status.sqs_url = local_http_url(*node.config.sqs.listener);
-        node.status.protocol_urls = {
-            {"stomp_url", protocol_url(node.config.stomp_ports, "stomp", false)},
-            {"web_stomp_url", protocol_url(node.config.stomp_ports, "stomp", true)},
-            {"mqtt_url", protocol_url(node.config.mqtt_ports, "mqtt", false)},
-            {"web_mqtt_url", protocol_url(node.config.mqtt_ports, "mqtt", true)}};
+        node.status.feature_urls = feature_urls(node.config);
     }
     for (const std::string& line : config().warnings) log_.write(LogLevel::warning, line);
     for (unsigned i = 0; i < size(); ++i) LVT_TRY(launch(i));

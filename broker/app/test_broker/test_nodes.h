@@ -29,9 +29,8 @@ struct TestNodeStatus {
     std::string name;
     std::string amqp_url;
     std::string management_url;
-    std::string sqs_url;
-    /// This has the URLs of STOMP and MQTT under their JSON keys. One without a listener is empty.
-    std::vector<std::pair<const char*, std::string>> protocol_urls;
+    /// This has the URLs of the features under their JSON keys. One without a listener is empty.
+    std::map<std::string, std::string> feature_urls;
     /// `leveret ctl --data-dir` takes it. It is empty if the node has no control socket.
     std::string ctl_dir;
     /// It is "running", "starting" or "stopped".

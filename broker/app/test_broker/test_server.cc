@@ -73,9 +73,10 @@ public:
         const auto on_fatal = [this](const Error& error) {
             log_.log(LogLevel::critical, "the test kit's server stops: {}", error.message);
         };
+        ports_.listener = address;
         service_ = std::make_unique<HttpService>(
             HttpService::Parts{config, loop_, clock_, log_, on_fatal},
-            HttpService::Ports{"test", address, std::nullopt, config.tls, {}, {}, false});
+            HttpService::Ports{"test", ports_, {}, {}, false});
         LVT_TRY(service_->bind());
         const std::uint16_t port = service_->all().front()->port();
         boost::json::object facts{
@@ -152,6 +153,7 @@ private:
     TestNodes nodes_;
     std::optional<TestDispatcher> dispatcher_;
     EventLoop loop_;
+    HttpPorts ports_;
     std::unique_ptr<HttpService> service_;
     /// The server's thread owns the list. Destroying a call waits for its end.
     std::list<std::future<void>> calls_;

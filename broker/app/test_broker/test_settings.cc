@@ -1,5 +1,6 @@
 #include "broker/app/test_broker/test_settings.h"
 
+#include "broker/app/feature_list.h"
 #include "broker/config/load/load_config.h"
 #include "broker/config/load/plugins.h"
 #include "broker/config/values.h"
@@ -104,7 +105,8 @@ Result<void> place_listeners(Config& config, const std::string& host, unsigned n
     if (config.listeners.empty() && config.tls_listeners.empty())
         return wrong_setting("listeners.tcp: a test broker needs an AMQP listener");
     if (!config.management.listener) config.management.listener = {host, 0};
-    if (!config.sqs.listener) config.sqs.listener = {host, 0};
+    for (auto& [name, ports] : config.http_ports)
+        if (!ports.listener) ports.listener = {host, 0};
     for (ListenAddress* const address : client_addresses(config)) {
         if (address->host != host && address->host != kTestHost && address->host != "::")
             return wrong_setting(
@@ -120,6 +122,7 @@ Result<void> place_listeners(Config& config, const std::string& host, unsigned n
 }  // namespace
 
 Result<ListenAddress> check_test_settings(const TestSettings& settings) {
+    install_built_in_features();
     LVT_TRY(check_profile(settings));
     if (settings.nodes != 1 && settings.nodes != 3 && settings.nodes != 5)
         return wrong_setting("nodes: expected 1, 3 or 5, got {}", settings.nodes);
@@ -171,11 +174,11 @@ Result<Config> test_node_config(
     config->io_threads = 0;
     config->keeps_default_user = true;
     config->features.timeout_closes_channel = settings.like != "leveret";
-    if (!settings.listen.empty() && !config->sqs.keys_only) config->sqs.accepts_any_key = true;
+    for (const Feature* const one : features())
+        if (one->adapt_to_tests) one->adapt_to_tests(*config, !settings.listen.empty());
     const testkit::Profile profile = test_profile(settings, *config);
     restrict_to(profile, *config);
-    add_listeners(profile, *config, "stomp", config->stomp_ports);
-    add_listeners(profile, *config, "mqtt", config->mqtt_ports);
+    for (auto& [name, ports] : config->protocols) add_listeners(profile, *config, name, ports);
     LVT_TRY(place_listeners(*config, host, node));
     return config;
 }
@@ -184,16 +187,12 @@ std::vector<ListenAddress*> client_addresses(Config& config) {
     std::vector<ListenAddress*> out;
     for (auto* const list : {&config.listeners, &config.tls_listeners})
         for (ListenAddress& address : *list) out.push_back(&address);
-    for (auto* const address :
-         {&config.management.listener,
-          &config.management.tls_listener,
-          &config.sqs.listener,
-          &config.sqs.tls_listener,
-          &config.prometheus.listener,
-          &config.prometheus.tls_listener})
-        if (*address) out.push_back(&**address);
-    for (ProtocolPorts* const ports : {&config.stomp_ports, &config.mqtt_ports})
-        for (ProtocolListener& one : ports->listeners) out.push_back(&one.address);
+    for_each_http_ports(config, [&](const std::string&, HttpPorts& ports) {
+        for (auto* const address : {&ports.listener, &ports.tls_listener})
+            if (*address) out.push_back(&**address);
+    });
+    for (auto& [name, ports] : config.protocols)
+        for (ProtocolListener& one : ports.listeners) out.push_back(&one.address);
     return out;
 }
 

@@ -1,10 +1,12 @@
 #include "broker/config/keys/key_rules.h"
 
-#include "broker/config/keys/optional_parts.h"
 #include "broker/config/keys/takers.h"
 #include "broker/config/syntax/conf_file.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <deque>
 #include <iterator>
 #include <vector>
 
@@ -242,6 +244,18 @@ const KeyRule
 
 }  // namespace
 
+void add_section_rules(
+    std::vector<KeyRule>& out, std::span<const KeyRule> rules, std::string section) {
+    // Only the first call of key_rules() adds to these texts, to which its rules refer.
+    static auto* const kTexts = new std::deque<std::string>();
+    const std::string& kept = kTexts->emplace_back(std::move(section));
+    for (KeyRule rule : rules) {
+        rule.pattern = kTexts->emplace_back(fmt::format(fmt::runtime(rule.pattern), kept));
+        rule.section = kept;
+        out.push_back(rule);
+    }
+}
+
 std::span<const KeyRule> key_rules() {
     static const std::vector<KeyRule> kAll = [] {
         std::vector<KeyRule> all(std::begin(kRules), std::end(kRules));
@@ -249,10 +263,10 @@ std::span<const KeyRule> key_rules() {
         for (const KeyRule& rule : core_key_rules()) all.push_back(rule);
         for (const KeyRule& rule : login_key_rules()) all.push_back(rule);
         for (const KeyRule& rule : compatibility_key_rules()) all.push_back(rule);
-        for (const KeyRule& rule : tls_key_rules()) all.push_back(rule);
-        for (const KeyRule& rule : protocol_key_rules()) all.push_back(rule);
-        for (const OptionalPart& part : optional_parts())
-            if (part.key_rules) std::ranges::copy(part.key_rules(), std::back_inserter(all));
+        add_tls_key_rules(all);
+        add_port_key_rules(all);
+        for (const Feature* const one : features())
+            if (one->key_rules) std::ranges::copy(one->key_rules(), std::back_inserter(all));
         for (const KeyRule& rule : cluster_key_rules()) all.push_back(rule);
         for (const KeyRule& rule : encryption_key_rules()) all.push_back(rule);
         return all;
@@ -262,11 +276,27 @@ std::span<const KeyRule> key_rules() {
 
 bool names_port_or_file(const KeyRule& rule, std::string_view key) {
     static constexpr std::string_view kPrefixes[] = {
-        "data_dir", "pid_file", "management.tcp", "management.ssl.", "management.enabled",
-        "management.listener.ssl", "prometheus.tcp.", "prometheus.ssl.", "prometheus.enabled",
-        "sqs.tcp.", "sqs.ssl.", "stomp.enabled", "stomp.listeners.", "web_stomp.port",
-        "web_stomp.tcp.", "web_stomp.ssl.", "mqtt.enabled", "mqtt.listeners.", "web_mqtt.port",
-        "web_mqtt.tcp.", "web_mqtt.ssl."};
+        "data_dir",
+        "pid_file",
+        "management.tcp",
+        "management.ssl.",
+        "management.enabled",
+        "management.listener.ssl",
+        "prometheus.tcp.",
+        "prometheus.ssl.",
+        "prometheus.enabled"};
+    for (const Feature* const one : features()) {
+        if (!one->protocol && !one->has_http_ports) continue;
+        for (const char* const form :
+             {"{}.tcp.",
+              "{}.ssl.",
+              "{}.enabled",
+              "{}.listeners.",
+              "web_{}.port",
+              "web_{}.tcp.",
+              "web_{}.ssl."})
+            if (key.starts_with(fmt::format(fmt::runtime(form), one->name))) return true;
+    }
     return rule.group == Group::listeners || rule.group == Group::tls_listeners ||
            std::ranges::any_of(kPrefixes, [key](auto prefix) { return key.starts_with(prefix); });
 }

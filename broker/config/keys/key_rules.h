@@ -2,9 +2,8 @@
 #pragma once
 
 #include "broker/config/config.h"
+#include "broker/config/feature.h"
 #include "broker/config/keys/auth_backends.h"
-#include "broker/config/mqtt_config.h"
-#include "broker/config/stomp_config.h"
 #include "broker/config/syntax/encrypted_value.h"
 #include "broker/config/values.h"
 
@@ -43,7 +42,15 @@ struct TlsDraft {
 /// Takes it out of the draft.
 [[nodiscard]] TlsConfig finished(TlsDraft& draft);
 
-/// What the keys say about the listeners of STOMP or of MQTT.
+/// What the keys say about the ports of an HTTP server.
+struct HttpDraft {
+    std::optional<std::uint16_t> port;
+    std::string ip;
+    std::optional<std::uint16_t> tls_port;
+    std::string tls_ip;
+};
+
+/// What the keys say about the listeners of a protocol.
 struct ProtocolDraft {
     /// The key of the map is the last word of the listener's key. "none" gives an empty map.
     using Addresses = std::optional<std::map<std::string, ListenAddress>>;
@@ -65,19 +72,21 @@ struct ProtocolDraft {
 
 /// A Config on its way: what several keys together decide.
 struct Draft {
+    /// Returns the TLS settings whose keys start with this prefix.
+    TlsDraft& tls_of(std::string_view prefix);
+
     Config config;
+    /// This is KeyRule::section of the key that is being taken.
+    std::string section;
     std::map<std::string, ListenAddress> listeners;      // by key
     std::map<std::string, ListenAddress> tls_listeners;  // by key
     TlsDraft tls;
     TlsDraft management_tls = {.config = {.key = "management.ssl"}};
-    TlsDraft sqs_tls = {.config = {.key = "sqs.ssl"}};
     TlsDraft prometheus_tls = {.config = {.key = "prometheus.ssl"}};
-    TlsDraft web_stomp_tls = {.config = {.key = "web_stomp.ssl"}};
-    TlsDraft web_mqtt_tls = {.config = {.key = "web_mqtt.ssl"}};
-    ProtocolDraft stomp_ports;
-    ProtocolDraft mqtt_ports;
-    StompConfig stomp;
-    MqttConfig mqtt;
+    std::map<std::string, TlsDraft> feature_tls;
+    /// The key of these two is the feature's name.
+    std::map<std::string, ProtocolDraft> protocols;
+    std::map<std::string, HttpDraft> http_ports;
     TlsDraft link_tls = {.config = {.key = "cluster.tls", .verify_peer = true}};
     std::optional<LinkTlsMode> link_tls_mode;
     DecoderSettings decoder;
@@ -104,10 +113,6 @@ struct Draft {
     std::string prometheus_tls_ip;
     /// It is ranch_connection_max, which counts if it is lower than connection_max.
     CountLimit ranch_connections;
-    std::optional<std::uint16_t> sqs_port;
-    std::string sqs_ip;
-    std::optional<std::uint16_t> sqs_tls_port;
-    std::string sqs_tls_ip;
     /// distribution.listener.interface.
     std::string links_ip;
     bool prometheus_enabled = false;
@@ -145,22 +150,31 @@ struct KeyRule {
     Expected (*take)(Draft& draft, const std::string& name, const std::string& value) = nullptr;
     Group group = Group::none;
     bool secret = false;
+    /// Rules that several features share get the feature's name or prefix as Draft::section.
+    std::string_view section = {};
 };
+
+/// Appends a copy of each rule. `section` replaces `{}` in their patterns, and becomes their section.
+void add_section_rules(
+    std::vector<KeyRule>& out, std::span<const KeyRule> rules, std::string section);
 
 /// All of them.
 [[nodiscard]] std::span<const KeyRule> key_rules();
 /// Those of security, which are among them.
 [[nodiscard]] std::span<const KeyRule> security_key_rules();
-/// Those of TLS, for every kind of listener.
-[[nodiscard]] std::span<const KeyRule> tls_key_rules();
+/// Appends those of TLS, for every kind of listener.
+void add_tls_key_rules(std::vector<KeyRule>& out);
 /// Those of the cluster.
 [[nodiscard]] std::span<const KeyRule> cluster_key_rules();
 /// Those of encrypted values.
 [[nodiscard]] std::span<const KeyRule> encryption_key_rules();
 /// Those of CoreRules.
 [[nodiscard]] std::span<const KeyRule> core_key_rules();
-/// Returns the keys of the listeners of STOMP and MQTT.
-[[nodiscard]] std::span<const KeyRule> protocol_key_rules();
+/// Appends those of the ports of all features.
+void add_port_key_rules(std::vector<KeyRule>& out);
+/// These two belong to features.
+[[nodiscard]] std::span<const KeyRule> management_key_rules();
+[[nodiscard]] std::span<const KeyRule> prometheus_key_rules();
 /// Those of logins.
 [[nodiscard]] std::span<const KeyRule> login_key_rules();
 /// Returns the keys that choose between the behaviours of RabbitMQ's versions.

@@ -1,10 +1,9 @@
-// The keys of TLS, the same for every kind of listener: `ssl_options.*` for AMQP, `management.ssl.*` for HTTP, `sqs.ssl.*`; some of them are `cluster.tls.*` too.
+// The keys of TLS, the same for every kind of listener: `ssl_options.*` for AMQP, `management.ssl.*` for HTTP; some of them are `cluster.tls.*` too.
 #include "broker/config/keys/key_rules.h"
 #include "broker/config/keys/takers.h"
 
 #include <fmt/format.h>
 
-#include <array>
 #include <utility>
 
 namespace lvt::broker {
@@ -52,101 +51,67 @@ Expected refuse_crl_source(const std::string&) {
     return "no such key: revocation lists belong in cacertfile";
 }
 
-/// One key behind the prefix of its kind.
-struct TlsKey {
-    std::string_view pattern;
-    const char* fallback;
-    Expected (*take)(
-        TlsDraft& tls, Draft& draft, const std::string& name, const std::string& value);
-    bool secret = false;
-};
-
-#define TAKE(expression)                                                                       \
-    [](TlsDraft& t, Draft& d, const std::string& name, const std::string& value) -> Expected { \
-        static_cast<void>(t);                                                                  \
-        static_cast<void>(d);                                                                  \
-        static_cast<void>(name);                                                               \
-        return expression;                                                                     \
+#define TAKE(expression)                                                                           \
+    [](Draft& d, [[maybe_unused]] const std::string& name, const std::string& value) -> Expected { \
+        [[maybe_unused]] TlsDraft& t = d.tls_of(d.section);                                        \
+        return expression;                                                                         \
     }
 
 /// The first kLinkKeyCount are those of links between nodes, too.
-constexpr TlsKey kKeys[] = {
-    {"cacertfile", nullptr, TAKE(take_path(value, t.config.cacertfile))},
-    {"certfile", nullptr, TAKE(take_path(value, t.config.identity.certfile))},
-    {"keyfile", nullptr, TAKE(take_path(value, t.config.identity.keyfile))},
-    {"password", nullptr, TAKE(take_text(value, kPathMax, t.config.identity.password)), true},
-    {"verify", "verify_none", TAKE(take_verify(value, t.config.verify_peer))},
-    {"crl_check", "false", TAKE(take_crl_check(value, t.config.crl_check))},
-    {"fail_if_no_peer_cert", "false", TAKE(parse_boolean(value, t.config.fail_if_no_peer_cert))},
-    {"depth", "10", TAKE(take_integer(value, 0, kDepthMax, t.config.depth))},
-    {"versions.$", nullptr, TAKE(take_version(name, value, t, d.config.warnings))},
-    {"ciphers.$", nullptr, TAKE(take_text(value, kNameMax, t.ciphers[name]))},
-    {"honor_cipher_order", "true", TAKE(parse_boolean(value, t.config.honor_cipher_order))},
-    {"crl_sources.$", nullptr, TAKE(refuse_crl_source(value))},
-    {"crl_sources.$.path", nullptr, TAKE(refuse_crl_source(value))},
-    {"crl_sources.$.timeout", nullptr, TAKE(refuse_crl_source(value))},
-    {"sni_hosts.$.host", nullptr, TAKE(take_text(value, kNameMax, t.sni_hosts[name].host))},
-    {"sni_hosts.$.certfile", nullptr, TAKE(take_path(value, t.sni_hosts[name].certfile))},
-    {"sni_hosts.$.keyfile", nullptr, TAKE(take_path(value, t.sni_hosts[name].keyfile))},
-    {"sni_hosts.$.password",
+constexpr KeyRule kTlsKeys[] = {
+    {"{}.cacertfile", nullptr, TAKE(take_path(value, t.config.cacertfile))},
+    {"{}.certfile", nullptr, TAKE(take_path(value, t.config.identity.certfile))},
+    {"{}.keyfile", nullptr, TAKE(take_path(value, t.config.identity.keyfile))},
+    {"{}.password",
+     nullptr,
+     TAKE(take_text(value, kPathMax, t.config.identity.password)),
+     Group::none,
+     true},
+    {"{}.verify", "verify_none", TAKE(take_verify(value, t.config.verify_peer))},
+    {"{}.crl_check", "false", TAKE(take_crl_check(value, t.config.crl_check))},
+    {"{}.fail_if_no_peer_cert", "false", TAKE(parse_boolean(value, t.config.fail_if_no_peer_cert))},
+    {"{}.depth", "10", TAKE(take_integer(value, 0, kDepthMax, t.config.depth))},
+    {"{}.versions.$", nullptr, TAKE(take_version(name, value, t, d.config.warnings))},
+    {"{}.ciphers.$", nullptr, TAKE(take_text(value, kNameMax, t.ciphers[name]))},
+    {"{}.honor_cipher_order", "true", TAKE(parse_boolean(value, t.config.honor_cipher_order))},
+    {"{}.crl_sources.$", nullptr, TAKE(refuse_crl_source(value))},
+    {"{}.crl_sources.$.path", nullptr, TAKE(refuse_crl_source(value))},
+    {"{}.crl_sources.$.timeout", nullptr, TAKE(refuse_crl_source(value))},
+    {"{}.sni_hosts.$.host", nullptr, TAKE(take_text(value, kNameMax, t.sni_hosts[name].host))},
+    {"{}.sni_hosts.$.certfile", nullptr, TAKE(take_path(value, t.sni_hosts[name].certfile))},
+    {"{}.sni_hosts.$.keyfile", nullptr, TAKE(take_path(value, t.sni_hosts[name].keyfile))},
+    {"{}.sni_hosts.$.password",
      nullptr,
      TAKE(take_text(value, kPathMax, t.sni_hosts[name].password)),
+     Group::none,
      true},
 };
 
 #undef TAKE
 
-constexpr std::size_t kKeyCount = std::size(kKeys);
 constexpr std::size_t kLinkKeyCount = 6;
-
-template <TlsDraft Draft::*Kind, std::size_t Key>
-Expected take(Draft& draft, const std::string& name, const std::string& value) {
-    return kKeys[Key].take(draft.*Kind, draft, name, value);
-}
-
-template <TlsDraft Draft::*Kind, std::size_t... Key>
-std::vector<KeyRule> rules_of(
-    const std::array<std::string, kKeyCount>& patterns, std::index_sequence<Key...>) {
-    return {KeyRule{
-        patterns[Key], kKeys[Key].fallback, take<Kind, Key>, Group::none, kKeys[Key].secret}...};
-}
-
-std::array<std::string, kKeyCount> patterns_of(std::string_view kind) {
-    std::array<std::string, kKeyCount> out;
-    for (std::size_t i = 0; i < kKeyCount; ++i)
-        out[i] = fmt::format("{}.{}", kind, kKeys[i].pattern);
-    return out;
-}
 
 }  // namespace
 
-std::span<const KeyRule> tls_key_rules() {
-    static const auto kAmqp = patterns_of("ssl_options");
-    static const auto kHttp = patterns_of("management.ssl");
-    static const auto kSqs = patterns_of("sqs.ssl");
-    static const auto kMetrics = patterns_of("prometheus.ssl");
-    static const auto kWebStomp = patterns_of("web_stomp.ssl");
-    static const auto kWebMqtt = patterns_of("web_mqtt.ssl");
-    static const auto kLinks = patterns_of("cluster.tls");
-    static const std::vector<KeyRule> kAll = [] {
-        constexpr std::make_index_sequence<kKeyCount> kEach;
-        std::vector<KeyRule> all = rules_of<&Draft::tls>(kAmqp, kEach);
-        constexpr std::make_index_sequence<kLinkKeyCount> kOfLinks;
-        const auto add = [&all](std::vector<KeyRule> rules) {
-            for (KeyRule& rule : rules) {
-                rule.fallback = nullptr;
-                all.push_back(rule);
-            }
-        };
-        add(rules_of<&Draft::management_tls>(kHttp, kEach));
-        add(rules_of<&Draft::sqs_tls>(kSqs, kEach));
-        add(rules_of<&Draft::prometheus_tls>(kMetrics, kEach));
-        add(rules_of<&Draft::web_stomp_tls>(kWebStomp, kEach));
-        add(rules_of<&Draft::web_mqtt_tls>(kWebMqtt, kEach));
-        add(rules_of<&Draft::link_tls>(kLinks, kOfLinks));
-        return all;
-    }();
-    return kAll;
+void add_tls_key_rules(std::vector<KeyRule>& out) {
+    add_section_rules(out, kTlsKeys, "ssl_options");
+    const std::size_t with_defaults = out.size();
+    add_section_rules(out, kTlsKeys, "management.ssl");
+    add_section_rules(out, kTlsKeys, "prometheus.ssl");
+    for (const Feature* const one : features()) {
+        if (one->has_http_ports) add_section_rules(out, kTlsKeys, fmt::format("{}.ssl", one->name));
+        if (one->protocol) add_section_rules(out, kTlsKeys, fmt::format("web_{}.ssl", one->name));
+    }
+    add_section_rules(out, std::span(kTlsKeys).first(kLinkKeyCount), "cluster.tls");
+    for (KeyRule& rule : std::span(out).subspan(with_defaults)) rule.fallback = nullptr;
+}
+
+TlsDraft& Draft::tls_of(std::string_view prefix) {
+    for (TlsDraft* const one : {&tls, &management_tls, &prometheus_tls, &link_tls})
+        if (one->config.key == prefix) return *one;
+    TlsDraft& one = feature_tls[std::string(prefix)];
+    one.config.key = prefix;
+    return one;
 }
 
 TlsConfig finished(TlsDraft& draft) {

@@ -21,6 +21,32 @@ bool is_of_management(const Assignment& one) {
 
 bool is_any_host(const std::string& host) { return host == "::" || host == "0.0.0.0"; }
 
+ListenAddress http_address(const std::string& ip, std::uint16_t port, bool ephemeral) {
+    if (!ip.empty()) return {ip, port};
+    return {ephemeral ? "127.0.0.1" : "::", port};
+}
+
+Result<void> finish_http_ports(
+    Draft& draft, const SettingMap& settings, const std::string& name, bool ephemeral) {
+    const HttpDraft& given = draft.http_ports[name];
+    HttpPorts& ports = draft.config.http_ports[name];
+    ports.tls = finished(draft.tls_of(name + ".ssl"));
+    if (given.port) ports.listener = http_address(given.ip, *given.port, ephemeral);
+    if (given.tls_port) {
+        ports.tls_listener = http_address(given.tls_ip, *given.tls_port, ephemeral);
+        const std::string fault = fault_of(ports.tls);
+        if (!fault.empty()) return Error{ErrorKind::invalid, fault};
+        return {};
+    }
+    // There is no well-known TLS port that could be the default.
+    const auto first = settings.lower_bound(name + ".ssl.");
+    if (first == settings.end() || !first->first.starts_with(name + ".ssl.")) return {};
+    return Error{
+        ErrorKind::invalid,
+        fmt::format(
+            "{}: {}: has no effect without {}.ssl.port", first->second.source, first->first, name)};
+}
+
 }  // namespace
 
 std::string source_of(const SettingMap& settings, const std::string& key) {
@@ -156,10 +182,6 @@ void finish_management(Draft& draft, const SettingMap& settings, bool ephemeral)
 }
 
 void finish_prometheus(Draft& draft, bool ephemeral) {
-    const auto address = [ephemeral](const std::string& ip, std::uint16_t port) {
-        const std::string everywhere = ephemeral ? "127.0.0.1" : "::";
-        return ListenAddress{ip.empty() ? everywhere : ip, port};
-    };
     PrometheusConfig& prometheus = draft.config.prometheus;
     prometheus.tls = finished(draft.prometheus_tls);
     // As in RabbitMQ, TLS replaces the default port.
@@ -167,39 +189,27 @@ void finish_prometheus(Draft& draft, bool ephemeral) {
     if (draft.prometheus_enabled && !draft.prometheus_port && !has_certificate)
         draft.prometheus_port = ephemeral ? 0 : kPrometheusPort;
     if (draft.prometheus_port)
-        prometheus.listener = address(draft.prometheus_ip, *draft.prometheus_port);
+        prometheus.listener = http_address(draft.prometheus_ip, *draft.prometheus_port, ephemeral);
     if (!has_certificate && !draft.prometheus_tls_port) return;
     // Version 0.2.0 starts with any of these keys, so a mistake in them does not stop the start.
     if (const std::string fault = fault_of(prometheus.tls); !fault.empty())
         return draft.config.warnings.push_back(fault + "; the TLS port for metrics stays closed");
     const std::uint16_t usual = ephemeral ? 0 : kPrometheusPort - 1;
     prometheus.tls_listener =
-        address(draft.prometheus_tls_ip, draft.prometheus_tls_port.value_or(usual));
+        http_address(draft.prometheus_tls_ip, draft.prometheus_tls_port.value_or(usual), ephemeral);
 }
 
-Result<void> finish_sqs(Draft& draft, const SettingMap& settings, bool ephemeral) {
-    const auto address = [ephemeral](const std::string& ip, std::uint16_t port) {
-        const std::string everywhere = ephemeral ? "127.0.0.1" : "::";
-        return ListenAddress{ip.empty() ? everywhere : ip, port};
-    };
-    SqsConfig& sqs = draft.config.sqs;
-    if (sqs.keys_only && sqs.accepts_any_key)
-        return Error{ErrorKind::invalid, "sqs.accept_any_key contradicts sqs.keys_only"};
-    sqs.tls = finished(draft.sqs_tls);
-    if (draft.sqs_port) sqs.listener = address(draft.sqs_ip, *draft.sqs_port);
-    if (draft.sqs_tls_port) {
-        sqs.tls_listener = address(draft.sqs_tls_ip, *draft.sqs_tls_port);
-        const std::string fault = fault_of(sqs.tls);
-        if (!fault.empty()) return Error{ErrorKind::invalid, fault};
-        return {};
+Result<void> finish_features(Draft& draft, SettingMap& settings, bool ephemeral) {
+    for (const Feature* const one : features()) {
+        if (one->finish_config) {
+            Result<std::vector<Setting>> defaults = one->finish_config(draft.config);
+            if (defaults.has_error()) return std::move(defaults).error();
+            for (const Setting& setting : *defaults) settings.try_emplace(setting.key, setting);
+        }
+        if (one->has_http_ports)
+            LVT_TRY(finish_http_ports(draft, settings, std::string(one->name), ephemeral));
     }
-    // SQS has no well-known TLS port that could be the default.
-    const auto first = settings.lower_bound("sqs.ssl.");
-    if (first == settings.end() || !first->first.starts_with("sqs.ssl.")) return {};
-    return Error{
-        ErrorKind::invalid,
-        fmt::format(
-            "{}: {}: has no effect without sqs.ssl.port", first->second.source, first->first)};
+    return {};
 }
 
 }  // namespace lvt::broker

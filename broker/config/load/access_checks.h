@@ -42,7 +42,7 @@ void finish_passwords(Draft& draft, const SettingMap& settings);
 void finish_management(Draft& draft, const SettingMap& settings, bool ephemeral);
 /// Sets the listeners of the metrics. It fails if the TLS keys do not fit together.
 void finish_prometheus(Draft& draft, bool ephemeral);
-/// Sets the listeners of the SQS API. Fails with `invalid` if a key is missing or has no effect.
-[[nodiscard]] Result<void> finish_sqs(Draft& draft, const SettingMap& settings, bool ephemeral);
+/// Completes the features and their HTTP ports. Fails with `invalid` if a key is missing or has no effect.
+[[nodiscard]] Result<void> finish_features(Draft& draft, SettingMap& settings, bool ephemeral);
 
 }  // namespace lvt::broker

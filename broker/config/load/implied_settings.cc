@@ -81,9 +81,6 @@ private:
 void add_http_values(const Draft& draft, ValuesInForce& values) {
     const ManagementConfig& management = draft.config.management;
     values.add("management.enabled", management.listener || management.tls_listener);
-    values.add_address("management.tcp", management.listener);
-    values.add_address("management.ssl", management.tls_listener);
-    if (management.tls_listener) values.add_tls(management.tls);
     values.add("management.listener.ssl", draft.management_listener_tls);
     values.add("management.disable_basic_auth", management.no_passwords);
     values.add(
@@ -98,21 +95,15 @@ void add_http_values(const Draft& draft, ValuesInForce& values) {
 
     const PrometheusConfig& prometheus = draft.config.prometheus;
     values.add("prometheus.enabled", prometheus.is_served());
-    values.add_address("prometheus.tcp", prometheus.listener);
-    values.add_address("prometheus.ssl", prometheus.tls_listener);
-    if (prometheus.tls_listener) values.add_tls(prometheus.tls);
     values.add("prometheus.path", prometheus.path);
     values.add("prometheus.return_per_object_metrics", prometheus.per_object);
     values.add("prometheus.authentication.enabled", prometheus.login);
 
-    const SqsConfig& sqs = draft.config.sqs;
-    values.add_address("sqs.tcp", sqs.listener);
-    values.add_address("sqs.ssl", sqs.tls_listener);
-    if (sqs.tls_listener) values.add_tls(sqs.tls);
-    values.add("sqs.vhost", sqs.vhost);
-    values.add("sqs.keys_only", sqs.keys_only);
-    values.add("sqs.accept_any_key", sqs.accepts_any_key);
-    values.add("sqs.auto_create_queues", sqs.creates_queues);
+    for_each_http_ports(draft.config, [&](const std::string& name, const HttpPorts& ports) {
+        values.add_address(name + ".tcp", ports.listener);
+        values.add_address(name + ".ssl", ports.tls_listener);
+        if (ports.tls_listener) values.add_tls(ports.tls);
+    });
 }
 
 void add_cluster_values(

@@ -1,10 +1,10 @@
 #include "broker/config/load/load_config.h"
 
+#include "broker/config/feature.h"
 #include "broker/config/host/data_dir.h"
 #include "broker/config/keys/accepted_keys.h"
 #include "broker/config/keys/key_rules.h"
 #include "broker/config/keys/nearest_key.h"
-#include "broker/config/keys/optional_parts.h"
 #include "broker/config/load/access_checks.h"
 #include "broker/config/load/environment.h"
 #include "broker/config/load/file_settings.h"
@@ -57,7 +57,7 @@ public:
         report_later_parts();
         LVT_TRY(finish_security());
         finish();
-        LVT_TRY(check_optional_parts(config()));
+        LVT_TRY(check_features(config()));
         return std::move(draft_.config);
     }
 
@@ -267,6 +267,7 @@ private:
             names_port_or_file(rule, key))
             return {};
         displace(rule, given.level);
+        draft_.section = rule.section;
         if (const Expected expected = rule.take(draft_, name, given.value); !expected.empty()) {
             std::string fault = fmt::format(
                 "{}: {}: expected {}, got '{}'",
@@ -408,7 +409,7 @@ private:
         if (fault.empty() && draft_.management_tls_port) fault = fault_of(http_tls);
         if (!fault.empty()) return Error{ErrorKind::invalid, fault};
         finish_prometheus(draft_, sources_.ephemeral);
-        return finish_sqs(draft_, settings_, sources_.ephemeral);
+        return finish_features(draft_, settings_, sources_.ephemeral);
     }
 
     void finish_identity() {

@@ -1,6 +1,6 @@
 #include "broker/config/load/login_chains.h"
 
-#include "broker/config/keys/optional_parts.h"
+#include "broker/config/feature.h"
 
 #include <fmt/format.h>
 
@@ -42,8 +42,7 @@ std::string why_unusable(const std::string& backend) {
     if (backend != "http" && backend != "ldap" && backend != "oauth2")
         return fmt::format("'{}' is none of internal, http, ldap, oauth2 and cache", backend);
     const std::string_view option = backend == "ldap" ? "LEVERET_LDAP" : "LEVERET_LOGINS";
-    const auto part = std::ranges::find(optional_parts(), option, &OptionalPart::option);
-    return part->is_built() ? std::string() : missing_part(option);
+    return is_built(option) ? std::string() : missing_part(option);
 }
 
 Result<std::vector<ChainEntry>> resolved_chain(

@@ -51,8 +51,9 @@ constexpr MissingPlugin kMissingPlugins[] = {
 std::span<const BuiltInPlugin> built_in_plugins() {
     static const std::vector<BuiltInPlugin> kAll = [] {
         std::vector<BuiltInPlugin> all(std::begin(kCorePlugins), std::end(kCorePlugins));
-        for (const OptionalPart& part : optional_parts())
-            if (part.is_built()) all.insert(all.end(), part.plugins.begin(), part.plugins.end());
+        for (const Feature* const one : features())
+            if (is_built(one->option))
+                all.insert(all.end(), one->plugins.begin(), one->plugins.end());
         std::ranges::sort(all, {}, &BuiltInPlugin::name);
         return all;
     }();
@@ -67,9 +68,9 @@ const BuiltInPlugin* find_built_in_plugin(std::string_view name) {
 
 std::string missing_without(std::string_view plugin) {
     if (find_built_in_plugin(plugin)) return {};
-    for (const OptionalPart& part : optional_parts())
-        if (std::ranges::count(part.plugins, plugin, &BuiltInPlugin::name) > 0)
-            return missing_part(part.option);
+    for (const Feature* const one : features())
+        if (std::ranges::count(one->plugins, plugin, &BuiltInPlugin::name) > 0)
+            return missing_part(one->option);
     for (const MissingPlugin& one : kMissingPlugins)
         if (plugin.find(one.word) != std::string_view::npos) return std::string(one.what);
     return "nothing does its work";

@@ -10,41 +10,14 @@
 namespace lvt::broker {
 namespace {
 
-struct KnownProtocol {
-    std::string_view name;
-    std::string_view option;
-    std::uint16_t port;
-    std::uint16_t web_port;
-    ProtocolDraft Draft::*draft;
-    TlsDraft Draft::*web_tls;
-    ProtocolPorts Config::*ports;
-};
-
-constexpr KnownProtocol kKnownProtocols[] = {
-    {"stomp",
-     "LEVERET_STOMP",
-     61613,
-     15674,
-     &Draft::stomp_ports,
-     &Draft::web_stomp_tls,
-     &Config::stomp_ports},
-    {"mqtt",
-     "LEVERET_MQTT",
-     1883,
-     15675,
-     &Draft::mqtt_ports,
-     &Draft::web_mqtt_tls,
-     &Config::mqtt_ports},
-};
-
-void warn_closed(Config& config, const KnownProtocol& protocol, const std::string& fault) {
+void warn_closed(Config& config, const Feature& protocol, const std::string& fault) {
     config.warnings.push_back(
         fmt::format("{}; the listeners of {} stay closed", fault, protocol.name));
 }
 
 /// As in RabbitMQ, the plugin for WebSocket implies the plain one.
 std::vector<ProtocolListener> wanted_listeners(
-    const KnownProtocol& protocol, const ProtocolDraft& draft, const PluginNames& plugins,
+    const Feature& protocol, const ProtocolDraft& draft, const PluginNames& plugins,
     const std::string& everywhere) {
     const std::string_view name = protocol.name;
     const bool has_web_plugin = plugins.contains(fmt::format("rabbitmq_web_{}", name));
@@ -58,7 +31,7 @@ std::vector<ProtocolListener> wanted_listeners(
     const auto add_web = [&](const ProtocolDraft::WebAddress& web, const char* kind, bool tls) {
         if (web.is_off || (!web.port && (tls || !has_web_plugin))) return;
         const ListenAddress address{
-            web.ip.empty() ? everywhere : web.ip, web.port.value_or(protocol.web_port)};
+            web.ip.empty() ? everywhere : web.ip, web.port.value_or(protocol.protocol->web)};
         all.push_back({fmt::format("web_{}.{}.port", name, kind), address, tls, true});
     };
     add(draft.tcp, "tcp", false);
@@ -68,15 +41,14 @@ std::vector<ProtocolListener> wanted_listeners(
     if (!draft.tcp && (has_plugin || (draft.enabled.value_or(false) && all.empty())))
         all.insert(
             all.begin(),
-            {fmt::format("{}.listeners.tcp.default", name), {everywhere, protocol.port}});
+            {fmt::format("{}.listeners.tcp.default", name),
+             {everywhere, protocol.protocol->plain}});
     return all;
 }
 
 /// Returns why the listeners must stay closed, or an empty string.
-std::string obstacle_to(
-    const KnownProtocol& protocol, const ProtocolPorts& ports, const Config& config) {
-    const auto part = std::ranges::find(optional_parts(), protocol.option, &OptionalPart::option);
-    if (!part->is_built()) return missing_part(protocol.option);
+std::string obstacle_to(const Feature& protocol, const ProtocolPorts& ports, const Config& config) {
+    if (!is_built(protocol.option)) return missing_part(protocol.option);
     for (const ProtocolListener& one : ports.listeners) {
         if (!one.tls) continue;
         std::string fault = fault_of(one.is_web ? ports.web_tls : config.tls);
@@ -89,25 +61,24 @@ std::string obstacle_to(
 
 Result<void> reject_value(Draft& draft, std::string_view key, std::string fault) {
     if (key.starts_with("web_")) key.remove_prefix(4);
-    for (const KnownProtocol& protocol : kKnownProtocols) {
-        if (key.substr(0, key.find('.')) != protocol.name) continue;
-        (draft.*protocol.draft).is_invalid = true;
-        warn_closed(draft.config, protocol, fault);
-        return {};
-    }
-    return Error{ErrorKind::invalid, std::move(fault)};
+    const Feature* const protocol = find_protocol(key.substr(0, key.find('.')));
+    if (!protocol) return Error{ErrorKind::invalid, std::move(fault)};
+    draft.protocols[std::string(protocol->name)].is_invalid = true;
+    warn_closed(draft.config, *protocol, fault);
+    return {};
 }
 
 void finish_protocols(Draft& draft, const PluginNames& plugins, bool ephemeral) {
     Config& config = draft.config;
-    config.stomp = std::make_shared<const StompConfig>(draft.stomp);
-    config.mqtt = std::make_shared<const MqttConfig>(draft.mqtt);
     std::vector<std::string> held_back;
     std::vector<std::string> remedies;
-    for (const KnownProtocol& protocol : kKnownProtocols) {
-        const ProtocolDraft& given = draft.*protocol.draft;
-        ProtocolPorts& ports = config.*protocol.ports = given.ports;
-        ports.web_tls = finished(draft.*protocol.web_tls);
+    for (const Feature* const feature : features()) {
+        if (!feature->protocol) continue;
+        const Feature& protocol = *feature;
+        const std::string name(protocol.name);
+        const ProtocolDraft& given = draft.protocols[name];
+        ProtocolPorts& ports = config.protocols[name] = given.ports;
+        ports.web_tls = finished(draft.tls_of("web_" + name + ".ssl"));
         if (given.is_invalid || given.enabled == false) continue;
         ports.listeners =
             wanted_listeners(protocol, given, plugins, ephemeral ? "127.0.0.1" : "::");

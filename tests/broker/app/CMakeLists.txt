@@ -7,12 +7,17 @@ leveret_test(leveret_app_test
         broker_test.cc
         ../service/service_test.cc
         test_broker_test.cc
-    LIBRARIES leveret_app leveret_net leveret_bench leveret_config leveret_discovery
+    LIBRARIES leveret_built_in_features leveret_net leveret_bench leveret_discovery
     LABELS concurrent)
 target_compile_definitions(leveret_app_test PRIVATE
     KIT_SCENARIOS="${PROJECT_SOURCE_DIR}/tests/kit/scenarios.json")
 
 add_subdirectory(library)
+
+# A process has one list of features, so the test that extends it is a program of its own.
+leveret_test(feature_test
+    SOURCES feature_test.cc
+    LIBRARIES leveret_app leveret_net leveret_config)
 
 # A program of its own: it replaces operator new.
 leveret_test(leveret_allocation_test

@@ -17,5 +17,5 @@ if(TARGET leveret_config)
             load/security_config_test.cc
             host/text_file_test.cc
             values_test.cc
-        LIBRARIES leveret_config)
+        LIBRARIES leveret_built_in_features)
 endif()

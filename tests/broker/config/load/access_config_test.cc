@@ -167,9 +167,9 @@ TEST_F(AccessConfig, ACertificateOfTheHttpApiIsEnoughToServeItOverTls) {
 
 TEST_F(AccessConfig, SqsIsServedWithAndWithoutTls) {
     file("sqs.tcp.port = 9324\n");
-    EXPECT_EQ(load().sqs.tls_listener, std::nullopt);
+    EXPECT_EQ(load().http_ports.at("sqs").tls_listener, std::nullopt);
     file("sqs.ssl.port = 9325\nsqs.ssl.ip = 127.0.0.1\nsqs.ssl.certfile = /c.pem\n", "tls.conf");
-    const SqsConfig sqs = load().sqs;
+    const HttpPorts sqs = load().http_ports.at("sqs");
     EXPECT_EQ(sqs.listener, (ListenAddress{"::", 9324}));
     EXPECT_EQ(sqs.tls_listener, (ListenAddress{"127.0.0.1", 9325}));
     EXPECT_EQ(sqs.tls.identity.certfile, "/c.pem");

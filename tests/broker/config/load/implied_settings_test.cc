@@ -92,14 +92,14 @@ TEST_F(ImpliedSettings, DurationsHaveUnits) {
 }
 
 TEST_F(ImpliedSettings, OnlyANamedPluginOpensThePortsOfItsProtocol) {
-    EXPECT_TRUE(load().stomp_ports.listeners.empty());
+    EXPECT_TRUE(load().protocol("stomp").listeners.empty());
     const auto path = write("[rabbitmq_web_stomp].\n", "plugins");
     environment("RABBITMQ_ENABLED_PLUGINS_FILE", path.string());
     const Config config = load();
-    ASSERT_EQ(config.stomp_ports.listeners.size(), 2u);
-    EXPECT_EQ(config.stomp_ports.listeners[0].address.port, 61613);
-    EXPECT_EQ(config.stomp_ports.listeners[1].address.port, 15674);
-    EXPECT_TRUE(config.mqtt_ports.listeners.empty());
+    ASSERT_EQ(config.protocol("stomp").listeners.size(), 2u);
+    EXPECT_EQ(config.protocol("stomp").listeners[0].address.port, 61613);
+    EXPECT_EQ(config.protocol("stomp").listeners[1].address.port, 15674);
+    EXPECT_TRUE(config.protocol("mqtt").listeners.empty());
 }
 
 TEST_F(ImpliedSettings, EnabledPluginsThatAreMissingCauseAWarning) {

@@ -1,7 +1,10 @@
-// The keys of MQTT, except those of its listeners.
+#include "broker/mqtt/feature.h"
+
 #include "broker/config/keys/key_rules.h"
-#include "broker/config/keys/optional_parts.h"
 #include "broker/config/keys/takers.h"
+#include "broker/config/mqtt_config.h"
+#include "broker/ctl/verb.h"
+#include "broker/node/application_options.h"
 
 namespace lvt::broker {
 namespace {
@@ -28,7 +31,7 @@ Expected take_client_id_source(const std::string& value, MqttConfig& out) {
 
 #define TAKE(expression)                                                      \
     nullptr, [](Draft& draft, const std::string&, const std::string& value) { \
-        MqttConfig& m = draft.mqtt;                                           \
+        MqttConfig& m = draft.config.change<MqttConfig>();                    \
         return expression;                                                    \
     }
 
@@ -61,8 +64,55 @@ const KeyRule kMqttKeyRules[] = {
 
 #undef TAKE
 
+constexpr BuiltInPlugin kMqttPlugins[] = {
+    {"rabbitmq_mqtt", {}, true}, {"rabbitmq_web_mqtt", "rabbitmq_mqtt", true}};
+
+constexpr RenamedTerm kMqttTerms[] = {
+    {"rabbitmq_mqtt.", "mqtt."},
+    {"rabbitmq_web_mqtt.", "web_mqtt."},
+    {"rabbitmq_web_mqtt.tcp_config", "web_mqtt.tcp"},
+    {"rabbitmq_web_mqtt.ssl_config", "web_mqtt.ssl"},
+};
+
+constexpr std::string_view kMqttColumns =
+    "client_id conn_name connection connection_state user vhost protocol auth_mechanism host port "
+    "peer_host peer_port ssl ssl_protocol ssl_cipher timeout recv_oct send_oct connected_at";
+
+constexpr CtlVerb kMqttVerbs[] = {
+    {{"list_mqtt_connections", "[--no-table-headers] [<column> ...]", 0, kAnyNumber},
+     "Lists MQTT connections",
+     "Listing MQTT connections ...",
+     {.run = [](VerbContext& context) { return list_connections_of(context, "MQTT"); },
+      .columns = kMqttColumns,
+      .columns_shown = 2}},
+    {{"list_web_mqtt_connections", "[--no-table-headers] [<column> ...]", 0, kAnyNumber},
+     "Lists Web MQTT connections",
+     "Listing Web MQTT connections ...",
+     {.run = [](VerbContext& context) { return list_connections_of(context, "Web MQTT"); },
+      .columns = kMqttColumns,
+      .columns_shown = 2}},
+};
+
 }  // namespace
 
-std::span<const KeyRule> mqtt_key_rules() { return kMqttKeyRules; }
+constinit const Feature kMqttFeature{
+    .name = "mqtt",
+    .title = "MQTT",
+    .option = "LEVERET_MQTT",
+    .plugins = kMqttPlugins,
+    .protocol = DefaultPorts{1883, 15675},
+    .key_rules = [] { return std::span<const KeyRule>(kMqttKeyRules); },
+    .terms = kMqttTerms,
+    .verbs = [] { return std::span<const CtlVerb>(kMqttVerbs); },
+    // A member answers the claims of client IDs that others make, even without a port of its own.
+    .is_wanted =
+        [](const ApplicationOptions& options) {
+            return !options.config.protocol("mqtt").listeners.empty() ||
+                   wants_cluster(options.config);
+        },
+#ifndef LEVERET_WITHOUT_MQTT
+    .make_service = make_mqtt_service,
+#endif
+};
 
 }  // namespace lvt::broker

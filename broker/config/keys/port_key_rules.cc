@@ -1,10 +1,6 @@
-// The keys of the listeners of STOMP and MQTT, which have the same form for both.
+// The keys of the ports of features, which have the same form for all.
 #include "broker/config/keys/key_rules.h"
 #include "broker/config/keys/takers.h"
-
-#include <fmt/format.h>
-
-#include <deque>
 
 namespace lvt::broker {
 namespace {
@@ -42,19 +38,13 @@ Expected take_connection_limit(const std::string& value, std::optional<std::uint
     return take_integer(value, 0, std::numeric_limits<std::int32_t>::max(), limit.emplace());
 }
 
-/// `{}` in the pattern stands for the protocol.
-struct ProtocolKey {
-    std::string_view pattern;
-    Expected (*take)(ProtocolDraft& draft, const std::string& name, const std::string& value);
-};
-
-#define TAKE(expression)                                                                  \
-    [](ProtocolDraft& p, const std::string& name, const std::string& value) -> Expected { \
-        static_cast<void>(name);                                                          \
-        return expression;                                                                \
+#define TAKE(expression)                                                                        \
+    nullptr, [](Draft& d, [[maybe_unused]] const std::string& name, const std::string& value) { \
+        ProtocolDraft& p = d.protocols[d.section];                                              \
+        return expression;                                                                      \
     }
 
-constexpr ProtocolKey kProtocolKeys[] = {
+constexpr KeyRule kProtocolKeys[] = {
     {"{}.enabled", TAKE(parse_boolean(value, p.enabled.emplace()))},
     {"{}.listeners.tcp", TAKE(take_no_listeners(value, p.tcp))},
     {"{}.listeners.tcp.$", TAKE(take_listener(name, value, p.tcp))},
@@ -77,38 +67,27 @@ constexpr ProtocolKey kProtocolKeys[] = {
 
 #undef TAKE
 
-template <ProtocolDraft Draft::*Protocol, std::size_t Key>
-Expected take_protocol_key(Draft& draft, const std::string& name, const std::string& value) {
-    return kProtocolKeys[Key].take(draft.*Protocol, name, value);
-}
-
-struct ProtocolRules {
-    /// The rules refer to these strings.
-    std::deque<std::string> patterns;
-    std::vector<KeyRule> rules;
-
-    ProtocolRules() {
-        constexpr std::make_index_sequence<std::size(kProtocolKeys)> kEach;
-        add<&Draft::stomp_ports>("stomp", kEach);
-        add<&Draft::mqtt_ports>("mqtt", kEach);
+#define TAKE(take, member)                                                \
+    nullptr, [](Draft& d, const std::string&, const std::string& value) { \
+        return take(value, d.http_ports[d.section].member);               \
     }
 
-    template <ProtocolDraft Draft::*Protocol, std::size_t... Key>
-    void add(std::string_view protocol, std::index_sequence<Key...> /*keys*/) {
-        const auto pattern = [&](std::string_view form) -> const std::string& {
-            return patterns.emplace_back(fmt::format(fmt::runtime(form), protocol));
-        };
-        (rules.push_back(
-             {pattern(kProtocolKeys[Key].pattern), nullptr, take_protocol_key<Protocol, Key>}),
-         ...);
-    }
+constexpr KeyRule kHttpPortKeys[] = {
+    {"{}.tcp.port", TAKE(take_port, port)},
+    {"{}.tcp.ip", TAKE(take_address, ip)},
+    {"{}.ssl.port", TAKE(take_port, tls_port)},
+    {"{}.ssl.ip", TAKE(take_address, tls_ip)},
 };
+
+#undef TAKE
 
 }  // namespace
 
-std::span<const KeyRule> protocol_key_rules() {
-    static const ProtocolRules kAll;
-    return kAll.rules;
+void add_port_key_rules(std::vector<KeyRule>& out) {
+    for (const Feature* const one : features()) {
+        if (one->protocol) add_section_rules(out, kProtocolKeys, std::string(one->name));
+        if (one->has_http_ports) add_section_rules(out, kHttpPortKeys, std::string(one->name));
+    }
 }
 
 }  // namespace lvt::broker

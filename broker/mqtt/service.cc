@@ -1,6 +1,6 @@
 // The service that binds MQTT's ports, and keeps the node's registry of client IDs.
-#include "broker/app/services/service_list.h"
 #include "broker/core/topology/topology.h"
+#include "broker/mqtt/feature.h"
 #include "broker/mqtt/session/session.h"
 #include "broker/service/protocol_listeners.h"
 
@@ -100,13 +100,12 @@ public:
         : node_(node), host_(node.keep(std::make_shared<MqttHost>(node))) {}
 
     Result<void> bind() override {
-        const auto make_session = [&config = *node_.config.mqtt,
+        const auto make_session = [&config = node_.config.of<MqttConfig>(),
                                    &host = host_](SessionParts parts) {
             return std::make_unique<mqtt::Session>(std::move(parts), config, host);
         };
         listen_for_protocol(
             node_,
-            node_.config.mqtt_ports,
             "mqtt",
             make_session,
             {.subprotocols = {"mqtt", "mqttv3.1"},

@@ -1,6 +1,6 @@
 // The service that binds STOMP's ports.
-#include "broker/app/services/service_list.h"
 #include "broker/service/protocol_listeners.h"
+#include "broker/stomp/feature.h"
 #include "broker/stomp/session.h"
 
 namespace lvt::broker {
@@ -11,13 +11,12 @@ public:
     explicit StompService(NodeContext& node) : node_(node) {}
 
     Result<void> bind() override {
-        const StompConfig& config = *node_.config.stomp;
+        const StompConfig& config = node_.config.of<StompConfig>();
         const auto make_session = [&config](SessionParts parts) {
             return std::make_unique<stomp::Session>(std::move(parts), config);
         };
         listen_for_protocol(
             node_,
-            node_.config.stomp_ports,
             "stomp",
             make_session,
             {.subprotocols = {"v12.stomp", "v11.stomp", "v10.stomp"},

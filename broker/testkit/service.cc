@@ -1,7 +1,9 @@
 // KitService connects a node of a test broker to its kit.
-#include "broker/app/services/service_list.h"
-#include "broker/app/services/sqs_server.h"
+#include "broker/service/service.h"
+
 #include "broker/links/runtime/link_supervisor.h"
+#include "broker/sqs/server.h"
+#include "broker/testkit/feature.h"
 #include "broker/testkit/kit.h"
 #include "broker/testkit/kit_state.h"
 

@@ -1,5 +1,7 @@
 // Gives the node's Authenticator the backends of auth_backends.*.
-#include "broker/app/services/service_list.h"
+#include "broker/service/service.h"
+
+#include "broker/logins/feature.h"
 #include "broker/logins/login_chain.h"
 
 namespace lvt::broker {

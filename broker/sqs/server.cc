@@ -1,6 +1,7 @@
-#include "broker/app/services/sqs_server.h"
+#include "broker/sqs/server.h"
 
-#include "broker/app/services/service_list.h"
+#include "broker/control/verb_groups.h"
+#include "broker/sqs/feature.h"
 #include "broker/sqs/wire/peer_message.h"
 
 #include <utility>
@@ -14,7 +15,27 @@ constexpr std::size_t kSqsConnectionsMax = 4096;
 /// This fits a batch of one megabyte in which every character is escaped as six.
 constexpr std::uint64_t kSqsBodyBytesMax = 6 * 1024 * 1024 + 64 * 1024;
 
+void add_sqs_key(const ControlRequest& request) {
+    const sqs::AccessKey key{request.word(1), request.word(2), request.word(0)};
+    if (!request.topology().find_user(key.user))
+        return fail_for_user(request, key.user, Wording::users);
+    if (key.id.empty() || key.secret.empty())
+        return request.fail("An access key and its secret have at least one character", kExitData);
+    commit_changes(request, {sqs::put_access_key(request.vhost(), key)});
+}
+
+void delete_sqs_key(const ControlRequest& request) {
+    commit_changes(
+        request,
+        {sqs::delete_access_key(request.vhost(), request.word(0))},
+        ChangeDefinitions::Require::present);
+}
+
 }  // namespace
+
+ControlVerbs sqs_control_verbs() {
+    return {{"add_sqs_key", add_sqs_key}, {"delete_sqs_key", delete_sqs_key}};
+}
 
 std::unique_ptr<Service> make_sqs_server(NodeContext& node) {
     return std::make_unique<SqsServer>(node);
@@ -22,13 +43,7 @@ std::unique_ptr<Service> make_sqs_server(NodeContext& node) {
 
 SqsServer::SqsServer(NodeContext& node)
     : HttpService(
-          node, node.clock,
-          {"sqs",
-           node.config.sqs.listener,
-           node.config.sqs.tls_listener,
-           node.config.sqs.tls,
-           {"", "sqs"},
-           {"", "sqss"}}),
+          node, node.clock, {"sqs", node.config.http_ports.at("sqs"), {"", "sqs"}, {"", "sqss"}}),
       node_(node),
       timer_(node.thread->loop(), [this] {
           endpoint_->on_timer();
@@ -51,8 +66,8 @@ void SqsServer::attach() {
         *node_.core,
         node_.clock,
         random_,
-        config.sqs.vhost,
-        config.sqs.creates_queues,
+        config.of<SqsConfig>().vhost,
+        config.of<SqsConfig>().creates_queues,
         [&thread, lane](CommandBatch batch) { thread.submit_inner(lane, std::move(batch)); },
         thread.index_of_inner(lane),
         std::bind_front(&CoreThread::administer, &thread),
@@ -76,10 +91,10 @@ void SqsServer::attach() {
 void SqsServer::make_handler() {
     const Config& config = node_.config;
     sqs::AccessRules access;
-    access.vhost = config.sqs.vhost;
+    access.vhost = config.of<SqsConfig>().vhost;
     access.default_user = config.default_user.name;
-    access.keys_only = config.sqs.keys_only;
-    access.accepts_any_key = config.sqs.accepts_any_key;
+    access.keys_only = config.of<SqsConfig>().keys_only;
+    access.accepts_any_key = config.of<SqsConfig>().accepts_any_key;
     if (access.accepts_any_key)
         node_.log.log(
             LogLevel::warning,
