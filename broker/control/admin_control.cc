@@ -7,7 +7,6 @@
 #include "broker/management/json/definitions.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/json/table_json.h"
-#include "broker/sqs/auth/access.h"
 
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
@@ -192,23 +191,6 @@ void change_user_limits(bool clears, const ControlRequest& request) {
     commit_changes(request, {std::move(put)}, Require::nothing, Wording::limits);
 }
 
-#ifndef LEVERET_WITHOUT_SQS
-// Keys are managed on any node, also on one that has no SQS port and thus no such service.
-void add_sqs_key(const ControlRequest& request) {
-    const sqs::AccessKey key{request.word(1), request.word(2), request.word(0)};
-    if (!request.topology().find_user(key.user))
-        return fail_for_user(request, key.user, Wording::users);
-    if (key.id.empty() || key.secret.empty())
-        return request.fail("An access key and its secret have at least one character", kExitData);
-    commit_changes(request, {sqs::put_access_key(request.vhost(), key)});
-}
-
-void delete_sqs_key(const ControlRequest& request) {
-    commit_changes(
-        request, {sqs::delete_access_key(request.vhost(), request.word(0))}, Require::present);
-}
-#endif
-
 void show_users(const ControlRequest& request) {
     json::array rows;
     for (const auto& [name, user] : request.topology().users())
@@ -354,10 +336,6 @@ ControlVerbs admin_control_verbs(const Config& config, LogSink& log) {
         {"set_user_limits", bind_front(change_user_limits, false)},
         {"clear_user_limits", bind_front(change_user_limits, true)},
         {"list_user_limits", show_user_limits},
-#ifndef LEVERET_WITHOUT_SQS
-        {"add_sqs_key", add_sqs_key},
-        {"delete_sqs_key", delete_sqs_key},
-#endif
         {"export_definitions", bind_front(export_definitions, config.server.version)},
         {"import_definitions",
          bind_front(import_definitions, rule, std::ref(log)),

@@ -1,5 +1,6 @@
 #include "broker/control/broker_control.h"
 
+#include "broker/config/feature.h"
 #include "broker/control/operate_control.h"
 #include "broker/control/verb_groups.h"
 #include "broker/ctl/control_server.h"
@@ -80,6 +81,8 @@ public:
         table_.add(recovery_control_verbs(thread.loop(), clock, data_dir, log, hooks_.restart));
         table_.add(replica_control_verbs(thread.loop()));
         table_.add(stream_control_verbs());
+        for (const Feature* const one : features())
+            if (one->control_verbs) table_.add(one->control_verbs());
         table_.add(std::move(hooks_.verbs));
     }
 

@@ -1,4 +1,5 @@
 // Health checks: what rabbitmq-diagnostics answers in words and exit codes.
+#include "broker/config/feature.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/node_status.h"
 #include "broker/ctl/verb.h"
@@ -254,9 +255,7 @@ bool names_protocol(std::string_view asked, const std::string& protocol) {
     }
     if (asked == "prometheus" || asked.starts_with("web-"))
         return protocol == fmt::format("http/{}", asked);
-    if (asked == "stomps" || asked == "mqtts")
-        return protocol == fmt::format("{}/ssl", asked.substr(0, asked.size() - 1));
-    return asked == protocol || (protocol == "amqp" && asked == "amqp091");
+    return listener_name_of(asked) == protocol || (protocol == "amqp" && asked == "amqp091");
 }
 
 int check_protocol_listener(VerbContext& context) {
@@ -319,8 +318,9 @@ int check_certificate_expiration(VerbContext& context) {
 int list_listeners(VerbContext& context) {
     std::vector<Endpoint> listed = endpoints(context);
     for (Endpoint& one : endpoints(context, "other_listeners"))
-        if (one.protocol.find("stomp") != std::string::npos ||
-            one.protocol.find("mqtt") != std::string::npos)
+        if (std::ranges::any_of(features(), [&](const Feature* feature) {
+                return feature->protocol && one.protocol.find(feature->name) != std::string::npos;
+            }))
             listed.push_back(std::move(one));
     json::array rows;
     for (const Endpoint& endpoint : listed)

@@ -30,12 +30,6 @@ constexpr std::string_view kConnectionColumns =
     "ssl_cipher ssl_hash peer_cert_subject peer_cert_issuer peer_cert_validity channels protocol "
     "auth_mechanism vhost timeout frame_max channel_max client_properties recv_oct recv_cnt "
     "send_oct send_cnt send_pend connected_at";
-constexpr std::string_view kStompColumns =
-    "session_id conn_name connection connection_state user vhost protocol auth_mechanism host port "
-    "peer_host peer_port ssl ssl_protocol ssl_cipher timeout recv_oct send_oct connected_at";
-constexpr std::string_view kMqttColumns =
-    "client_id conn_name connection connection_state user vhost protocol auth_mechanism host port "
-    "peer_host peer_port ssl ssl_protocol ssl_cipher timeout recv_oct send_oct connected_at";
 constexpr std::string_view kChannelColumns =
     "pid user consumer_count messages_unacknowledged connection name number vhost transactional "
     "confirm messages_uncommitted acks_uncommitted messages_unconfirmed prefetch_count "
@@ -57,7 +51,7 @@ int run_list_queues(VerbContext& context) {
 /// The queues of a broker that responds do so too.
 int run_list_unresponsive(VerbContext& context) { return context.print_table({}, {}); }
 
-/// Returns the column of list_connections that has the value of a column of STOMP or MQTT.
+/// Returns the column of list_connections that has the value of a protocol's own column.
 std::string_view connection_column(std::string_view name) {
     if (name == "session_id" || name == "client_id") return "client_properties";
     if (name == "conn_name") return "name";
@@ -101,27 +95,9 @@ constexpr CtlVerb kListVerbs[] = {
      "Listing bindings for vhost {vhost}...",
      {.sends = "vhost", .run = run_listing, .columns = kBindingColumns}},
     {{"list_connections", "[--no-table-headers] [<column> ...]", 0, kAnyNumber},
-     "Lists the connections of AMQP, STOMP and MQTT",
+     "Lists the connections of all protocols",
      "Listing connections ...",
      {.sends = "vhost", .run = run_listing, .columns = kConnectionColumns, .columns_shown = 4}},
-    {{"list_stomp_connections", "[--no-table-headers] [<column> ...]", 0, kAnyNumber},
-     "Lists STOMP connections",
-     "Listing STOMP connections ...",
-     {.run = [](VerbContext& context) { return list_connections_of(context, "STOMP"); },
-      .columns = kStompColumns,
-      .columns_shown = 2}},
-    {{"list_mqtt_connections", "[--no-table-headers] [<column> ...]", 0, kAnyNumber},
-     "Lists MQTT connections",
-     "Listing MQTT connections ...",
-     {.run = [](VerbContext& context) { return list_connections_of(context, "MQTT"); },
-      .columns = kMqttColumns,
-      .columns_shown = 2}},
-    {{"list_web_mqtt_connections", "[--no-table-headers] [<column> ...]", 0, kAnyNumber},
-     "Lists Web MQTT connections",
-     "Listing Web MQTT connections ...",
-     {.run = [](VerbContext& context) { return list_connections_of(context, "Web MQTT"); },
-      .columns = kMqttColumns,
-      .columns_shown = 2}},
     {{"list_channels", "[--no-table-headers] [<column> ...]", 0, kAnyNumber},
      "Lists all channels in the node",
      "Listing channels ...",

@@ -35,18 +35,16 @@ json::array rows(const json::object& object, std::string_view key) {
 
 }  // namespace
 
-const char* listener_purpose(std::string_view protocol) {
-    constexpr std::pair<std::string_view, const char*> kPurposes[] = {
-        {"stomp", "STOMP"},
-        {"stomp/ssl", "STOMP over TLS"},
-        {"http/web-stomp", "STOMP over WebSockets"},
-        {"https/web-stomp", "STOMP over WebSockets with TLS"},
-        {"mqtt", "MQTT"},
-        {"mqtt/ssl", "MQTT over TLS"},
-        {"http/web-mqtt", "MQTT over WebSockets"},
-        {"https/web-mqtt", "MQTT over WebSockets with TLS"}};
-    for (const auto& [name, purpose] : kPurposes)
-        if (protocol == name) return purpose;
+std::string listener_purpose(std::string_view protocol) {
+    constexpr std::pair<const char*, const char*> kTransports[] = {
+        {"{}", ""},
+        {"{}/ssl", " over TLS"},
+        {"http/web-{}", " over WebSockets"},
+        {"https/web-{}", " over WebSockets with TLS"}};
+    for (const Feature* const one : features())
+        for (const auto& [form, transport] : kTransports)
+            if (one->protocol && protocol == fmt::format(fmt::runtime(form), one->name))
+                return fmt::format("{}{}", one->title, transport);
     return protocol.ends_with("/ssl") ? "AMQP 0-9-1 over TLS" : "AMQP 0-9-1";
 }
 

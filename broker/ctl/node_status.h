@@ -14,6 +14,6 @@ namespace lvt::broker {
 void print_status(std::ostream& out, const boost::json::object& status);
 
 /// What a listener of that protocol is for, in RabbitMQ's words.
-[[nodiscard]] const char* listener_purpose(std::string_view protocol);
+[[nodiscard]] std::string listener_purpose(std::string_view protocol);
 
 }  // namespace lvt::broker

@@ -1,5 +1,6 @@
 #include "broker/ctl/verb.h"
 
+#include "broker/config/feature.h"
 #include "broker/config/values.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/node_status.h"
@@ -249,6 +250,8 @@ std::span<const CtlVerb> verbs() {
               stream_verbs(),
               quorum_verbs()})
             gathered.insert(gathered.end(), part.begin(), part.end());
+        for (const Feature* const one : features())
+            if (one->verbs) std::ranges::copy(one->verbs(), std::back_inserter(gathered));
         return gathered;
     }();
     return all;

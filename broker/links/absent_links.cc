@@ -1,5 +1,5 @@
 // Replaces link_kinds.cc in a build without links.
-#include "broker/config/keys/optional_parts.h"
+#include "broker/config/feature.h"
 #include "broker/links/federation/upstream.h"
 #include "broker/links/link_kinds.h"
 

@@ -2,5 +2,5 @@
 find_package(Boost 1.81 REQUIRED COMPONENTS json)
 leveret_library(leveret_metrics COLD CORE_HEADERS
     SOURCES exposition.cc link_metrics.cc object_metrics.cc raft_metrics.cc scrape.cc scrape_global.cc stats_json.cc
-    LIBRARIES leveret_core Boost::json)
+    LIBRARIES leveret_core leveret_config Boost::json)
 leveret_optional(leveret_metrics METRICS "scrape|object_metrics|raft_metrics")

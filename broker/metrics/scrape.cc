@@ -1,5 +1,6 @@
 #include "broker/metrics/scrape.h"
 
+#include "broker/config/feature.h"
 #include "broker/metrics/object_metrics.h"
 #include "broker/metrics/raft_metrics.h"
 #include "protocol/base/assert.h"
@@ -29,7 +30,9 @@ std::string protocol_label() { return label("protocol", "amqp091"); }
 
 /// Each protocol has a count, so that its series goes to 0 instead of ending.
 std::map<ByteView, std::uint64_t> connections_by_protocol(const Core& core) {
-    std::map<ByteView, std::uint64_t> counts{{"amqp091", 0}, {"mqtt", 0}, {"stomp", 0}};
+    std::map<ByteView, std::uint64_t> counts{{"amqp091", 0}};
+    for (const Feature* const one : features())
+        if (one->protocol) counts[one->name] = 0;
     for (const auto& lane : core.sessions())
         for (const auto& session : lane)
             if (session && session->vhost && !session->internal)

@@ -1,5 +1,6 @@
 #include "broker/testkit/event_filter.h"
 
+#include "broker/config/feature.h"
 #include "broker/management/json/message_json.h"
 #include "broker/testkit/fault_rules.h"
 #include "protocol/amqp/properties.h"
@@ -80,6 +81,14 @@ bool kind_has_key(const EventKind& kind, std::string_view key) {
            (has_word(kind.keys, "message") && has_word(kMessageKeys, key));
 }
 
+std::vector<std::string_view> event_protocols() {
+    std::vector<std::string_view> out{"amqp"};
+    for (const broker::Feature* const one : broker::features())
+        if (one->protocol || one->has_http_ports) out.push_back(one->name);
+    out.insert(out.end(), {"http", "internal"});
+    return out;
+}
+
 /// Returns the values that the key has in events of this kind, or none if any value can occur.
 std::vector<std::string_view> values_in_kind(const EventKind& kind, std::string_view key) {
     for (const std::string_view limit : words_of(kind.limits)) {
@@ -87,7 +96,7 @@ std::vector<std::string_view> values_in_kind(const EventKind& kind, std::string_
         if (limit.substr(0, sign) == key) return words_of(limit.substr(sign + 1), ',');
     }
     if (key == "kind") return {kind.name};
-    if (key == "protocol") return words_of("amqp stomp mqtt sqs http internal");
+    if (key == "protocol") return event_protocols();
     if (key == "scope") return words_of("channel connection");
     if (key == "code") return words_of(kEventCodes);
     if (key != "action") return {};
@@ -222,11 +231,14 @@ EventFilter::EventFilter(Request& request, std::size_t nodes) {
         if (Bytes problem = narrow_kinds(kinds, key, values); !problem.empty())
             request.reject(std::move(problem));
         if (key == "protocol")
-            may_have_channel =
-                is_among(values, "amqp") || is_among(values, "stomp") || is_among(values, "mqtt");
+            may_have_channel = std::ranges::any_of(values, [](const json::value& one) {
+                return one == "amqp" ||
+                       (one.is_string() && broker::find_protocol(one.get_string()));
+            });
         if (!may_have_channel && (key == "channel" || key == "consumer_tag"))
-            request.reject(
-                fmt::format("no event can match: only AMQP, STOMP and MQTT have a '{}'", key));
+            request.reject(fmt::format(
+                "no event can match: only AMQP and other protocols with connections have a '{}'",
+                key));
         const auto is_node = [nodes](const json::value& one) {
             return one.is_int64() && static_cast<std::uint64_t>(one.get_int64()) < nodes;
         };

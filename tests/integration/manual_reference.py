@@ -157,7 +157,7 @@ def variables():
         r'"((?:RABBITMQ|LEVERET)_[A-Z0-9_]*[A-Z0-9])"', "".join(texts)))}
     # The names in optional_parts.cc are CMake's options.
     found[DOCS / "configuration.md"] -= set(re.findall(
-        r'"(LEVERET_\w+)"', (ROOT / "broker/config/keys/optional_parts.cc").read_text()))
+        r'"(LEVERET_\w+)"', (ROOT / "broker/config/feature.cc").read_text()))
     for page in discovery_keys():
         source = {"k8s": "kubernetes", "discovery": "registry"}.get(
             page.stem, page.stem)

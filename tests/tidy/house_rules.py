@@ -22,6 +22,8 @@ SEES = {
     "cluster": {"protocol", "storage", "cluster"},
 }
 BELOW_BROKER = {"protocol", "storage", "cluster"}
+# A feature has a service, keys and verbs.
+FEATURE = {"service", "control", "node", "ctl", "config"}
 BROKER_SEES = {
     "config": set(),
     "auth": {"config"},
@@ -34,18 +36,18 @@ BROKER_SEES = {
     "links": {"amqp_client", "net", "core", "auth", "config"},
     "client": {"amqp_client", "session", "net", "core"},
     "management": {"links", "amqp_client", "session", "http", "core", "auth", "config", "metrics"},
-    "sqs": {"session", "http", "core", "auth", "config", "metrics"},
-    "logins": {"net", "core", "auth", "config"},
+    "sqs": FEATURE | {"session", "http", "core", "auth", "config", "metrics"},
+    "logins": FEATURE | {"net", "core", "auth", "config"},
     "websocket": {"session", "core"},
-    "stomp": {"session", "core", "auth", "config"},
-    "mqtt": {"session", "core", "auth", "config"},
-    "testkit": {"sqs", "management", "net", "session", "core"},
+    "stomp": FEATURE | {"session", "core", "auth", "config"},
+    "mqtt": FEATURE | {"session", "core", "auth", "config"},
+    "testkit": FEATURE | {"sqs", "links", "management", "net", "session", "core"},
     "amqp_client": {"net", "core"},
     "ctl": {"net", "core", "auth", "config", "amqp_client", "links"},
     "bench": {"amqp_client", "config"},
     "node": {"management", "net", "amqp", "session", "core", "auth", "config"},
     "member": {"node", "ctl", "management", "net", "core", "config"},
-    "control": {"member", "node", "ctl", "management", "links", "sqs", "net", "core", "auth", "config"},
+    "control": {"member", "node", "ctl", "management", "links", "net", "core", "auth", "config"},
     "service": {"control", "member", "node", "management", "http", "websocket", "metrics", "net", "core",
                 "config"},
     "include": set(),

@@ -33,7 +33,7 @@ CALLBACKS = {"LaneListener", "Link", "ListedConnection",
              "MessageMover", "PeerListener", "QueueListener", "SessionListener", "ShardListener",
              "ShardLog", "SocketEvents", "WaiterListener"}
 # A lower layer holds pointers to these classes, and never follows them.
-BACK_POINTERS = {"ChannelState", "Exchange", "SessionState", "VirtualHost"}
+BACK_POINTERS = {"ChannelState", "Exchange", "KeyRule", "SessionState", "VirtualHost"}
 # The components of each set form one data structure, and may include each other.
 MUTUAL = [{f"broker/core/topology/{name}" for name in
            "definition_size exchange policy queue_arguments topology virtual_host".split()}]

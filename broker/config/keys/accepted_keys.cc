@@ -1,5 +1,11 @@
 #include "broker/config/keys/accepted_keys.h"
 
+#include "broker/config/feature.h"
+
+#include <fmt/format.h>
+
+#include <deque>
+
 namespace lvt::broker {
 namespace {
 
@@ -17,7 +23,6 @@ constexpr std::string_view kCategory = "only connections have a level of their o
 constexpr std::string_view kPasswords = "passwords are kept as salted SHA-256";
 constexpr std::string_view kTlsAlways = "TLS 1.2 and 1.3 are offered without this feature";
 constexpr std::string_view kAmqp10 = "no listener speaks AMQP 1.0 or the stream protocol";
-constexpr std::string_view kProtocolTuning = "STOMP and MQTT have no such setting here";
 constexpr std::string_view kLinks = "shovels and federation links are set up by their parameters";
 constexpr std::string_view kCompression = "the HTTP API compresses if the client accepts gzip";
 constexpr std::string_view kReplicas = "a queue has three replicas, and lost ones are replaced";
@@ -149,10 +154,6 @@ constexpr IdleKey kIdle[] = {
     {"amqp10_client.*", kLinks},
     {"federation.*", kLinks},
     {"shovel.*", kLinks},
-    {"mqtt.*", kProtocolTuning},
-    {"web_mqtt.*", kProtocolTuning},
-    {"stomp.*", kProtocolTuning},
-    {"web_stomp.*", kProtocolTuning},
     {"tracing.*", "trace_on of leveret ctl publishes to amq.rabbitmq.trace"},
     {"log.error_logger_format_depth", kFormat},
     {"log.summarize_process_state", kFormat},
@@ -202,7 +203,22 @@ constexpr LaterPart kLater[] = {
 
 }  // namespace
 
-std::span<const IdleKey> idle_keys() { return kIdle; }
+std::span<const IdleKey> idle_keys() {
+    static std::deque<std::string> texts;
+    static const std::vector<IdleKey> kAll = [] {
+        std::vector<IdleKey> all(std::begin(kIdle), std::end(kIdle));
+        for (const Feature* const one : features()) {
+            if (!one->protocol) continue;
+            const std::string_view because =
+                texts.emplace_back(fmt::format("{} has no such setting here", one->title));
+            const std::string_view web = texts.emplace_back(fmt::format("web_{}.*", one->name));
+            all.insert(all.end(), {{web.substr(web.find('_') + 1), because}, {web, because}});
+        }
+        return all;
+    }();
+    return kAll;
+}
+
 std::span<const LaterPart> later_parts() { return kLater; }
 
 }  // namespace lvt::broker

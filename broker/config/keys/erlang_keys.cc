@@ -13,13 +13,7 @@ namespace {
 
 constexpr std::string_view kFormationPrefix = "cluster_formation.";
 
-/// Maps the prefix of a term to that of its key. The longest matching prefix is replaced, and the
-/// rest of the name stays.
-struct Renamed {
-    std::string_view term;
-    std::string_view key;
-};
-constexpr Renamed kRenamed[] = {
+constexpr RenamedTerm kRenamed[] = {
     {"rabbit.", ""},
     {"rabbit.num_tcp_acceptors", "num_acceptors.tcp"},
     {"rabbit.num_ssl_acceptors", "num_acceptors.ssl"},
@@ -48,16 +42,6 @@ constexpr Renamed kRenamed[] = {
     {"rabbitmq_prometheus.tcp_config", "prometheus.tcp"},
     {"rabbitmq_prometheus.tcp_config.cowboy_opts", "prometheus.tcp"},
     {"rabbitmq_prometheus.ssl_config", "prometheus.ssl"},
-    {"rabbitmq_mqtt.", "mqtt."},
-    {"rabbitmq_web_mqtt.", "web_mqtt."},
-    {"rabbitmq_web_mqtt.tcp_config", "web_mqtt.tcp"},
-    {"rabbitmq_web_mqtt.ssl_config", "web_mqtt.ssl"},
-    {"rabbitmq_stomp.", "stomp."},
-    {"rabbitmq_stomp.default_user.login", "stomp.default_user"},
-    {"rabbitmq_stomp.default_user.passcode", "stomp.default_pass"},
-    {"rabbitmq_web_stomp.", "web_stomp."},
-    {"rabbitmq_web_stomp.tcp_config", "web_stomp.tcp"},
-    {"rabbitmq_web_stomp.ssl_config", "web_stomp.ssl"},
     {"rabbitmq_stream.", "stream."},
     {"rabbitmq_amqp1_0.", "amqp1_0."},
     {"rabbitmq_auth_backend_cache.", "auth_cache."},
@@ -89,10 +73,14 @@ constexpr Renamed kRenamed[] = {
 };
 
 std::string key_of_path(std::string_view path) {
-    const Renamed* best = nullptr;
-    for (const Renamed& one : kRenamed)
-        if (path.starts_with(one.term) && (!best || one.term.size() > best->term.size()))
-            best = &one;
+    const RenamedTerm* best = nullptr;
+    const auto search = [&](std::span<const RenamedTerm> terms) {
+        for (const RenamedTerm& one : terms)
+            if (path.starts_with(one.term) && (!best || one.term.size() > best->term.size()))
+                best = &one;
+    };
+    search(kRenamed);
+    for (const Feature* const one : features()) search(one->terms);
     if (!best) return {};
     return std::string{best->key} + std::string{path.substr(best->term.size())};
 }

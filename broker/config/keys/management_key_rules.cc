@@ -1,6 +1,5 @@
 // The keys of the HTTP API.
 #include "broker/config/keys/key_rules.h"
-#include "broker/config/keys/optional_parts.h"
 #include "broker/config/keys/takers.h"
 
 #include <algorithm>

@@ -1,5 +1,6 @@
 #include "broker/config/load/erlang_terms.h"
 
+#include "broker/config/feature.h"
 #include "broker/config/keys/erlang_keys.h"
 #include "broker/config/load/oauth_terms.h"
 #include "broker/config/syntax/encrypted_value.h"
@@ -192,9 +193,11 @@ private:
         return take_listeners("listeners.ssl", value);
     }
 
-    /// Translates a term such as rabbitmq_mqtt.tcp_listeners, and returns false for any other.
+    /// Translates a term such as rabbitmq_PROTOCOL.tcp_listeners, and returns false for any other.
     bool take_protocol_listeners(const std::string& path, const ErlangTerm& value) {
-        for (const char* const protocol : {"stomp", "mqtt"}) {
+        for (const Feature* const feature : features()) {
+            if (!feature->protocol) continue;
+            const std::string_view protocol = feature->name;
             for (const char* const kind : {"tcp", "ssl"}) {
                 if (path != fmt::format("rabbitmq_{}.{}_listeners", protocol, kind)) continue;
                 const std::string key = fmt::format("{}.listeners.{}", protocol, kind);

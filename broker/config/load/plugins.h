@@ -3,7 +3,7 @@
 // of STOMP and MQTT have an effect: they open the ports of these protocols.
 #pragma once
 
-#include "broker/config/keys/optional_parts.h"
+#include "broker/config/feature.h"
 #include "protocol/base/result.h"
 
 #include <filesystem>

@@ -1,4 +1,5 @@
 // /health/checks, those of RabbitMQ 3.10 and of 4.x, and /healthchecks/node of old.
+#include "broker/config/feature.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/api/node_facts.h"
 #include "broker/management/controllers/endpoints.h"
@@ -97,10 +98,9 @@ void check_port(const CallPtr& call) {
 
 void check_protocol(const CallPtr& call) {
     // One protocol has several names.
-    std::string wanted = call->names[0];
+    std::string wanted = listener_name_of(call->names[0]);
     if (wanted == "amqp091" || wanted == "amqp0.9.1" || wanted == "amqp0-9-1") wanted = "amqp";
     if (wanted == "amqps" || wanted == "tls" || wanted == "ssl") wanted = "amqp/ssl";
-    if (wanted == "stomps" || wanted == "mqtts") wanted.replace(wanted.size() - 1, 1, "/ssl");
     if (wanted.starts_with("web-")) wanted.insert(0, "http/");
     json::array protocols;
     for (const ListeningAt& one : call->api.node_facts().listeners) {

@@ -1,4 +1,0 @@
-// Forwards to the descriptors.
-#pragma once
-
-#include "broker/config/feature.h"
