@@ -2,8 +2,8 @@
 
 #include "broker/config/keys/key_rules.h"
 #include "broker/config/keys/takers.h"
-#include "broker/config/mqtt_config.h"
 #include "broker/ctl/verb.h"
+#include "broker/mqtt/mqtt_config.h"
 #include "broker/node/application_options.h"
 
 namespace lvt::broker {

@@ -1,10 +1,10 @@
 // Context has what the parts of one STOMP connection share.
 #pragma once
 
-#include "broker/config/stomp_config.h"
 #include "broker/session/socket_session.h"
 #include "broker/stomp/destination.h"
 #include "broker/stomp/receipts.h"
+#include "broker/stomp/stomp_config.h"
 
 #include <map>
 

@@ -2,9 +2,9 @@
 
 #include "broker/config/keys/key_rules.h"
 #include "broker/config/keys/takers.h"
-#include "broker/config/stomp_config.h"
 #include "broker/ctl/verb.h"
 #include "broker/node/application_options.h"
+#include "broker/stomp/stomp_config.h"
 
 namespace lvt::broker {
 namespace {

@@ -2,9 +2,9 @@
 // express travels in headers that start with "x-mqtt-".
 #pragma once
 
-#include "broker/config/mqtt_config.h"
 #include "broker/core/message/message.h"
 #include "broker/mqtt/codec.h"
+#include "broker/mqtt/mqtt_config.h"
 
 namespace lvt::broker::mqtt {
 

@@ -1,7 +1,7 @@
 // Translates MQTT's topics to routing keys and back, and names the queues of sessions.
 #pragma once
 
-#include "broker/config/mqtt_config.h"
+#include "broker/mqtt/mqtt_config.h"
 #include "protocol/base/short_view.h"
 
 #include <array>

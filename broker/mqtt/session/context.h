@@ -1,8 +1,8 @@
 // Context has what the parts of one MQTT connection share.
 #pragma once
 
-#include "broker/config/mqtt_config.h"
 #include "broker/mqtt/codec.h"
+#include "broker/mqtt/mqtt_config.h"
 #include "broker/mqtt/session/core_link.h"
 #include "broker/session/socket_session.h"
 

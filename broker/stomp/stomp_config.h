@@ -1,5 +1,5 @@
 // StompConfig holds the keys that decide how a STOMP session behaves. Its listeners are in
-// Config::stomp_ports.
+// Config::protocols.
 #pragma once
 
 #include "protocol/base/clock.h"

@@ -1,5 +1,5 @@
 // MqttConfig holds the keys that decide how an MQTT session behaves. Its listeners are in
-// Config::mqtt_ports.
+// Config::protocols.
 #pragma once
 
 #include "protocol/base/clock.h"
