@@ -20,6 +20,7 @@ add_library(leveret_app STATIC
     services/management_server.cc
     services/prometheus_server.cc
     services/features.cc
+    process/tables.cc
     feature_list.cc)
 leveret_optional(leveret_app HTTP_API "management_server")
 leveret_optional(leveret_app METRICS "prometheus_server")

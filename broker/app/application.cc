@@ -44,6 +44,7 @@ Result<void> Application::build() {
         if (!one->make_service || (one->is_wanted && !one->is_wanted(node_.options))) continue;
         wanted.push_back(one);
         lanes += one->inner_lanes;
+        if (one->routes) std::ranges::copy(one->routes(), std::back_inserter(node_.routes));
     }
     const std::filesystem::path& data_dir = config.data_dir;
     const bool is_new = !data_dir.empty() && !holds_data(data_dir) && !belongs_to_cluster(data_dir);

@@ -15,6 +15,7 @@ namespace lvt::broker {
 // A descriptor only passes these types of higher layers on.
 struct ApplicationOptions;
 struct ControlVerb;
+struct Endpoint;
 struct CtlVerb;
 struct KeyRule;
 struct NodeContext;
@@ -67,6 +68,8 @@ struct Feature {
     /// These are its verbs of `leveret ctl`, and the handlers that every node has for them.
     std::span<const CtlVerb> (*verbs)() = nullptr;
     std::vector<ControlVerb> (*control_verbs)() = nullptr;
+    /// The HTTP API serves these on a node that has the service.
+    std::vector<std::span<const Endpoint>> (*routes)() = nullptr;
 
     /// Without this function, every node has the service.
     bool (*is_wanted)(const ApplicationOptions& options) = nullptr;

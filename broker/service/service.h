@@ -17,7 +17,7 @@ class Service {
 public:
     virtual ~Service() = default;
 
-    /// Binds ports and registers routes. It precedes recovery, so that a port in use is reported at
+    /// Binds ports. It precedes recovery, so that a port in use is reported at
     /// once. The error's text names the key.
     [[nodiscard]] virtual Result<void> bind() { return {}; }
     /// Connects to the recovered core, whose thread does not run yet.
@@ -61,9 +61,11 @@ struct NodeContext : NodeParts {
         "a share of the memory that follows vm_memory_high_watermark");
     std::vector<EventLoop*> loops;
 
-    // A service adds routes in bind(), and the rest no later than in attach().
-
+    /// These come from the descriptors of the node's features.
     std::vector<std::span<const Endpoint>> routes;
+
+    // A service adds to these no later than in attach().
+
     ControlVerbs verbs;
     std::vector<MetricSource> metrics;
     SharedParts parts;

@@ -1,4 +1,4 @@
-"""Operations with `leveret ctl`, from the usage lines that the binary prints."""
+"""Operations with `leveret ctl`, from the usage lines of `leveret tables`."""
 
 import re
 
@@ -26,8 +26,8 @@ SLOW_OPTIONS = ("--timeout", "--iterations", "--per-connection-delay")
 ARGUMENT_MAX = 100_000
 
 
-def rows(binary):
-    verbs = tables.checked("verbs", tables.verbs(binary), *EXCLUDED, *UNDONE_BY)
+def rows():
+    verbs = tables.checked("verbs", tables.verbs(), *EXCLUDED, *UNDONE_BY)
     return [verb for verb in verbs if verb not in EXCLUDED]
 
 
@@ -44,9 +44,9 @@ def _argument(values, option, placeholder, columns):
     return (value if isinstance(value, str) else http_client.to_json(value)).replace("\0", "")
 
 
-def generate(values, binary, verb):
+def generate(values, verb):
     """Returns the arguments of a command."""
-    parts, columns = tables.usage(binary, verb)
+    parts, columns = tables.usage(verb)
     out = []
     for part in parts:
         words = values.rng.choice(part.alternatives)
@@ -63,7 +63,7 @@ def perform(run, verb):
     """Returns whether the operation has created an object."""
     values, node = run.values, run.node()
     values.subject = subject_of(verb)
-    arguments = generate(values, node.broker.binary, verb)
+    arguments = generate(values, verb)
     is_waiting = verb.startswith("await_") or verb == "drain"
     if is_waiting:
         arguments += ["--timeout", "1"]

@@ -43,8 +43,8 @@ class Steps:
         self.run = run
         values = run.values
         routes = list(http_operations.rows())
-        verbs = ctl_operations.rows(run.nodes[0].broker.binary)
-        changes = [verb for verb in verbs if tables.usage(run.nodes[0].broker.binary, verb)[0][1:]]
+        verbs = ctl_operations.rows()
+        changes = [verb for verb in verbs if tables.usage(verb)[0][1:]]
         # Each entry has a weight, a function and its rows. Rows that take input come more often.
         groups = {
             "methods": (4, amqp_operations.perform, amqp_operations.ROWS),

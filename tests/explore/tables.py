@@ -3,9 +3,8 @@
 import collections
 import functools
 import re
-import subprocess
 
-from leveret_broker import ROOT
+from leveret_broker import ROOT, tables
 
 Route = collections.namedtuple("Route", "verb path fields required query")
 # `kind` is integer, text, boolean, age or anything. `types` names the queue types that accept it.
@@ -77,6 +76,7 @@ def field_kinds(code):
 
 @functools.cache
 def routes():
+    """No table has the fields that a route reads, so they come from the source of its handler."""
     found = []
     for file in sorted((ROOT / "broker/management").rglob("*_controller.cc")):
         text = source(str(file.relative_to(ROOT)))
@@ -91,6 +91,8 @@ def routes():
                 {"del": "DELETE"}.get(verb, verb.upper()), constants.get(path, path.strip('"')),
                 field_kinds(code), words("".join(re.findall(r"require\(\{(.*?)\}", code, re.S))),
                 words(code, r"query\.\w+\(" + _WORD)))
+    checked("routes", [route[:2] for route in found],
+            *((row["method"], row["path"]) for row in tables()["routes"]))
     fields = {(route.verb, route.path, field) for route in found for field in route.fields}
     checked("routes", fields, ("PUT", "/queues/{vhost}/{queue}", "arguments"),
             ("POST", "/queues/{vhost}/{queue}/move", "where_it_died"))
@@ -113,38 +115,18 @@ def definition_sections():
     return sections
 
 
-def _rule(text, constants):
-    """Reads `.value`, `.types` and `.needs` from one half of a row of kQueueArguments."""
-    value = re.search(r"\.value =\s*(\w+\(.*?\)|\{.*?\}|\w+)", text, re.S)
-    value = value[1] if value else "ValueType::integer"
-    for _ in range(2):
-        value = constants.get(value, value)
-    kind = re.search(r"ValueType::(\w+)", value)
-    bounds = [int(number.replace("'", "")) for number in
-              re.findall(r"\b\d[\d']*", re.sub(r"k\w+", lambda k: constants.get(k[0], ""), value))]
-    types = re.search(r"\.types =\s*([\w:]+)", text)
-    types = constants.get(types[1], types[1]).split("::")[-1] if types else "all"
-    needs = re.search(r"\.needs = " + _WORD, text)
-    kind = kind[1] if kind else "integer" if "range" in value else "text"
-    return Rule(kind, words(value), bounds if kind == "integer" else [], types, needs and needs[1])
+def _rules(table):
+    """An argument that RabbitMQ 3.10 does not know accepts any value."""
+    return {row["name"]: Rule(row["value"].replace("none", "anything"), row["words"],
+                              [bound for bound in row.get("range", ()) if 0 < bound < 2 ** 62],
+                              row["queue_types"], row.get("needs"))
+            for row in tables()[table]}
 
 
 @functools.cache
 def queue_rules():
     """Returns the rules of queue arguments and of policy keys, each by name."""
-    text = source("broker/core/topology/queue_argument*.cc")
-    constants = dict(re.findall(r"^constexpr [\w:]+ (k\w+) =\s*(.*?);", text, re.M | re.S))
-    arguments, policies = {}, {}
-    for row in array(text, "kQueueArguments").split("{.name = ")[1:]:
-        name = re.match(_WORD, row)[1]
-        argument, has_policy, policy = row.partition(".policy =")
-        if name.startswith("x-"):
-            arguments[name] = _rule(argument, constants)
-        if has_policy:
-            policies[name.removeprefix("x-")] = _rule(policy, constants)
-    checked("queue types", checked("queue arguments", arguments, "x-queue-type")[
-        "x-queue-type"].words, "quorum")
-    return arguments, checked("policy keys", policies, "message-ttl")
+    return _rules("queue_arguments"), _rules("policy_keys")
 
 
 @functools.cache
@@ -243,25 +225,16 @@ def sqs_attributes():
         name: (kind, re.findall(r'"(\w+)"', rest)) for name, kind, rest in rows}, "RedrivePolicy")
 
 
-def _help(binary, *verb):
-    return subprocess.run([binary, "ctl", "help", *verb], capture_output=True, text=True,
-                          check=True).stdout
+def verbs():
+    return [verb["name"] for verb in tables()["verbs"]]
 
 
 @functools.cache
-def verbs(binary):
-    return checked("verbs", re.findall(r"^   (\w+) ", _help(binary), re.M), "list_queues")
-
-
-@functools.cache
-def usage(binary, verb):
+def usage(name):
     """Returns the parts of the verb's usage line, and its columns."""
-    text = _help(binary, verb)
-    line = re.search(rf"^leveret ctl .*?\] {verb}\b(.*)", text, re.M)
-    if not line:
-        raise UnreadableTable(f"`ctl help {verb}` has no usage line")
+    verb = next(verb for verb in tables()["verbs"] if verb["name"] == name)
     parts = []
-    for optional, required in re.findall(r"\[((?:[^][]|\[[^]]*\])*)\]|([^][]+)", line[1]):
+    for optional, required in re.findall(r"\[((?:[^][]|\[[^]]*\])*)\]|([^][]+)", verb["usage"]):
         tokens = re.findall(r'"<.*>"|<[^>]*>|\||[\w-]+', optional or required)
         alternatives = [[]]
         for token in tokens:
@@ -271,4 +244,4 @@ def usage(binary, verb):
                 alternatives[-1].append(token.strip('"'))
         if tokens:
             parts.append(UsagePart(bool(optional), alternatives))
-    return parts, re.findall(r"^   (\w+)$", text, re.M)
+    return parts, verb["columns"]

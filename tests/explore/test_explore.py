@@ -106,7 +106,7 @@ class Checks(ExploreCase):
 
     def test_an_unreadable_table_is_an_error(self):
         with mock.patch("tables.source", return_value=""):
-            for read in (tables.queue_rules, tables.sqs_actions, tables.headers, tables.routes):
+            for read in (tables.sqs_actions, tables.headers, tables.routes):
                 with self.assertRaises(tables.UnreadableTable):
                     read.__wrapped__()
 
@@ -120,11 +120,11 @@ class Checks(ExploreCase):
             values.component = values.rng.choice(["shovel", "federation-upstream"])
             texts += [to_json(values.parameter_value()),
                       to_json(http_operations.definitions(values))]
-            texts += ctl_operations.generate(values, LEVERET, "drain")
+            texts += ctl_operations.generate(values, "drain")
             for verb in ("backup", "export_definitions", "import_definitions"):
-                path = Path(ctl_operations.generate(values, LEVERET, verb)[0])
+                path = Path(ctl_operations.generate(values, verb)[0])
                 self.assertEqual(node.directory, path.parent)
-            self.assertIn(node.name, ctl_operations.generate(values, LEVERET, "shrink"))
+            self.assertIn(node.name, ctl_operations.generate(values, "shrink"))
         hosts = set(re.findall(r"://(?:[^/@]*@)?([^/]*)/", "\n".join(texts)))
         self.assertEqual({"", f"127.0.0.1:{node.ports['amqp']}"}, hosts)
 

@@ -205,9 +205,7 @@ class Values:
     def queue_arguments(self):
         rules = tables.queue_rules()[0]
         kind = self.rng.choice(["classic", *self.subset("types", rules["x-queue-type"].words, 0.7)])
-        fitting = [name for name, rule in rules.items() if self.chance(0.01) or
-                   (kind not in rule.types if rule.types.startswith("not_") else
-                    rule.types in ("all", kind))]
+        fitting = [name for name, rule in rules.items() if self.chance(0.01) or kind in rule.types]
         names = self.some("queue arguments", fitting, 5) + self._aim_at_rule(rules, fitting)
         names += [rules[name].needs for name in names if rules[name].needs]
         return {**{name: self.by_rule(name, rules[name]) for name in names}, "x-queue-type": kind}

@@ -7,6 +7,8 @@ start, kill or restart theirs are skipped: that is how the tests themselves were
 
 import ctypes
 import faulthandler
+import functools
+import json
 import os
 import shutil
 import signal
@@ -39,6 +41,12 @@ def die_with_parent():
 
 def spawn(arguments, **options):
     return subprocess.Popen(arguments, preexec_fn=die_with_parent, **options)
+
+
+@functools.cache
+def tables():
+    """Returns the output of `leveret tables`."""
+    return json.loads(subprocess.run([LEVERET, "tables"], stdout=subprocess.PIPE, check=True).stdout)
 
 
 def python(script, *arguments, **options):

@@ -13,7 +13,7 @@ import tempfile
 import urllib.request
 from pathlib import Path
 
-from leveret_broker import LEVERET, ROOT, spawn
+from leveret_broker import LEVERET, ROOT, spawn, tables
 
 DOCS = ROOT / "docs"
 MARK = re.compile(
@@ -41,27 +41,11 @@ SUBJECTS = {
 }
 
 
-def strings_of(text):
-    """constexpr std::string_view kName = "..."; by name."""
-    return dict(re.findall(
-        r'constexpr std::string_view (\w+)\s*=\s*"([^"]*)"', text))
-
-
 def routes():
     """(path, who may) -> methods, in the order of the code."""
     found = {}
-    for file in sorted((ROOT / "broker/management").rglob("*_controller.cc")):
-        text = file.read_text()
-        names = strings_of(text)
-        access = dict(re.findall(
-            r"constexpr Access (\w+) = Access::(\w+)", text))
-        for verb, path, who in re.findall(
-                r'\{\s*Verb::(\w+),\s*("[^"]+"|\w+),\s*(?:Access::)?(\w+),',
-                text):
-            path = names.get(path, path.strip('"'))
-            key = path, WHO[access.get(who, who)]
-            found.setdefault(key, []).append(
-                {"del": "DELETE"}.get(verb, verb.upper()))
+    for route in tables()["routes"]:
+        found.setdefault((route["path"], WHO[route["access"]]), []).append(route["method"])
     return found
 
 
@@ -90,32 +74,13 @@ def route_rows(old):
         yield f"| {' '.join(names)} | {rest} |"
 
 
-def idle_keys():
-    """reason -> keys, of accepted_keys.cc."""
-    text = (ROOT / "broker/config/keys/accepted_keys.cc").read_text()
-    reasons = {}
-    names = strings_of(text)
-    start = text.index("kIdle[]")
-    rows = text[start:text.index("};", start)]
-    for key, because in re.findall(r'\{"([^"]+)",\s*("[^"]+"|\w+)\}', rows):
-        reason = names.get(because, because.strip('"'))
-        reasons.setdefault(reason, []).append(key)
-    for name, keys in re.findall(
-            r"std::string_view (\w+)\[\] = \{(.*?)\}", text, re.S):
-        part = re.search(
-            r'\{(?:"[^"]*"|\w+), ("[^"]*"|\w+), ' + name + r"\}", text)
-        reason = names.get(part[1], part[1].strip('"'))
-        reasons.setdefault(reason, []).extend(re.findall(r'"([^"]+)"', keys))
-    return reasons
-
-
 def idle_rows(old):
     """Keys with the same note share a row. A new key starts with the reason from its warning."""
     notes = notes_of(old)
     rows = {}
-    for reason, keys in idle_keys().items():
-        for key in (one.replace("$", "N") for one in keys):
-            rows.setdefault(notes.get(key, reason), set()).add(key)
+    for row in tables()["ignored_keys"]:
+        key = row["key"].replace("$", "N")
+        rows.setdefault(notes.get(key, row["because"]), set()).add(key)
     yield "| keys | because |"
     yield "|---|---|"
     for keys, note in sorted((sorted(keys), note) for note, keys in rows.items()):
@@ -123,30 +88,23 @@ def idle_rows(old):
 
 
 def keys():
-    """Of the configuration, with an effect; those of discovery apart."""
-    found = set()
-    for file in (ROOT / "broker/config").rglob("*key_rules.cc"):
-        prefix = "ssl_options." if file.name == "tls_key_rules.cc" else ""
-        for key in re.findall(
-                r'^\s*\{"([a-z][\w.$]*)",(?!\s*"[a-z_.]+"\},?\n\s*\{?")',
-                file.read_text(), re.M):
-            found.add(prefix + key.replace("$", "N"))
-    return found
+    """Returns the keys with an effect. Those that features share are documented once."""
+    return {row["key"].replace("$", "N") for row in tables()["keys"]
+            if row["section"] in ("", "ssl_options")}
+
+
+def discovery_rows():
+    """Yields each key of discovery with the page that describes it."""
+    for row in tables()["discovery_keys"]:
+        yield DOCS / f"discovery/{row['mechanism']}.md".replace("/.md", ".md"), row
 
 
 def discovery_keys():
     """Page -> the keys with an effect that it must have."""
-    places = {"registry": "discovery", "http_settings": "discovery/etcd",
-              "kubernetes": "discovery/k8s"}
     found = {}
-    for file in sorted((ROOT / "cluster/discovery").glob("*.cc")):
-        specs = re.findall(r"\{\.name = (\"[^{}]*)\}", file.read_text())
-        names = {re.match('"([^"]+)"', one)[1] for one in specs
-                 if ".idle" not in one and ".meant" not in one}
-        if names:
-            place = places.get(file.stem, "discovery/" + file.stem)
-            found[DOCS / f"{place}.md"] = found.get(
-                DOCS / f"{place}.md", set()) | names
+    for page, row in discovery_rows():
+        if not row["is_ignored"] and not row["alias_of"]:
+            found.setdefault(page, set()).add(row["key"])
     return found
 
 
@@ -155,14 +113,12 @@ def variables():
     texts = [file.read_text() for file in (ROOT / "broker/config").rglob("*.cc")]
     found = {DOCS / "configuration.md": set(re.findall(
         r'"((?:RABBITMQ|LEVERET)_[A-Z0-9_]*[A-Z0-9])"', "".join(texts)))}
-    # The names in optional_parts.cc are CMake's options.
+    # The names of CMake's options look like variables.
     found[DOCS / "configuration.md"] -= set(re.findall(
-        r'"(LEVERET_\w+)"', (ROOT / "broker/config/feature.cc").read_text()))
-    for page in discovery_keys():
-        source = {"k8s": "kubernetes", "discovery": "registry"}.get(
-            page.stem, page.stem)
-        text = (ROOT / f"cluster/discovery/{source}.cc").read_text()
-        found[page] = set(re.findall(r'\.environment = "([^"]+)"', text))
+        r"option\((LEVERET_\w+)", (ROOT / "CMakeLists.txt").read_text()))
+    for page, row in discovery_rows():
+        if row["variable"]:
+            found.setdefault(page, set()).add(row["variable"])
     return found
 
 

@@ -165,9 +165,7 @@ class ManualTest(unittest.TestCase):
                 self.assertEqual(manual_reference.made_anew(text), text, WRITE)
 
     def test_every_verb_is_there(self):
-        said = subprocess.run([LEVERET, "ctl", "help"], capture_output=True,
-                              text=True, check=True).stdout
-        verbs = set(re.findall(r"^   (\w+) ", said, re.M))
+        verbs = {verb["name"] for verb in leveret_broker.tables()["verbs"]}
         self.assertGreater(len(verbs), 100)
         shown = {words.split()[0] for words in
                  in_backticks(DOCS / "command-line.md")}
@@ -190,8 +188,9 @@ class ManualTest(unittest.TestCase):
         self.assertEqual(set(), keys - shown)
 
     def test_every_queue_argument_is_there(self):
-        table = (ROOT / "broker/core/topology/queue_arguments.cc").read_text()
-        names = set(re.findall(r'\{\.name = "([\w-]+)"', table))
+        tables = leveret_broker.tables()
+        names = {row["name"] for row in tables["queue_arguments"]}
+        names |= {row["name"] for row in tables["policy_keys"] if "x-" + row["name"] not in names}
         self.assertGreater(len(names), 20)
         shown = in_backticks(DOCS / "queues-and-policies.md", DOCS / "streams.md",
                              DOCS / "deduplication.md")

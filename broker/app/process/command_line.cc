@@ -123,6 +123,8 @@ std::variant<CommandLine, int> parse_command_line(int argc, const char* const* a
     CLI::App* const files =
         app.add_subcommand("files", "list the broker's own entries in its data directory");
     add_config_options(*files, options);
+    const CLI::App* const tables =
+        app.add_subcommand("tables", "print the known keys, routes, verbs and arguments as JSON");
     CLI::App* const test = app.add_subcommand("test", "run a broker for tests, with the test kit");
     add_test_options(*test, options);
     if (argc > 1 && std::string_view(argv[1]) == "test") {
@@ -154,6 +156,7 @@ std::variant<CommandLine, int> parse_command_line(int argc, const char* const* a
     if (config->parsed()) verb = CommandLine::Verb::config;
     if (doctor->parsed()) verb = CommandLine::Verb::doctor;
     if (files->parsed()) verb = CommandLine::Verb::files;
+    if (tables->parsed()) verb = CommandLine::Verb::tables;
     return CommandLine{verb, std::move(*arguments), options.formatter == "json"};
 }
 

@@ -1,4 +1,4 @@
-// Parses the command line of `leveret serve`, `config`, `doctor`, `files` and `test`.
+// Parses the command line of `leveret`, except for `ctl` and `bench`.
 #pragma once
 
 #include "broker/app/process/serve.h"
@@ -9,7 +9,7 @@
 namespace lvt::broker {
 
 struct CommandLine {
-    enum class Verb { serve, config, doctor, files, test };
+    enum class Verb { serve, config, doctor, files, tables, test };
 
     Verb verb = Verb::serve;
     ConfigArguments arguments;

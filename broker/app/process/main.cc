@@ -5,6 +5,7 @@
 #include "broker/app/process/hidden_arguments.h"
 #include "broker/app/process/rabbitmq_server.h"
 #include "broker/app/process/serve.h"
+#include "broker/app/process/tables.h"
 #include "broker/app/process/test_command.h"
 #include "broker/bench/bench.h"
 #include "broker/config/feature.h"
@@ -85,6 +86,10 @@ int run(int argc, char** argv) {
     if (line.verb == lvt::broker::CommandLine::Verb::config) return print_config(line);
     if (line.verb == lvt::broker::CommandLine::Verb::doctor) return run_doctor(line);
     if (line.verb == lvt::broker::CommandLine::Verb::files) return print_files(line);
+    if (line.verb == lvt::broker::CommandLine::Verb::tables) {
+        fmt::print("{}\n", lvt::broker::tables_as_json());
+        return 0;
+    }
     if (line.verb == lvt::broker::CommandLine::Verb::test) {
 #ifdef LEVERET_WITHOUT_KIT
         fmt::print(stderr, "leveret: {}\n", lvt::broker::missing_part("LEVERET_KIT"));

@@ -1,6 +1,7 @@
 #include "broker/app/services/features.h"
 
 #include "broker/config/keys/key_rules.h"
+#include "broker/management/controllers/endpoints.h"
 #include "broker/node/application_options.h"
 
 namespace lvt::broker {
@@ -46,6 +47,7 @@ constinit const Feature kHttpApiFeature{
     .plugins = kHttpApiPlugins,
     .key_rules = management_key_rules,
 #ifndef LEVERET_WITHOUT_HTTP_API
+    .routes = all_endpoints,
     .make_service = make_management_server,
     .inner_lanes = 1,
 #endif
@@ -65,11 +67,12 @@ constinit const Feature kMetricsFeature{
 };
 
 // In a build without links, the service only warns about the stored ones.
-constinit const Feature kLinksFeature{
-    .name = "links",
-    .title = "shovels and no federation",
-    .option = "LEVERET_LINKS",
+constinit const Feature kLinksFeature {
+    .name = "links", .title = "shovels and no federation", .option = "LEVERET_LINKS",
     .plugins = kLinkPlugins,
+#if !defined(LEVERET_WITHOUT_HTTP_API) && !defined(LEVERET_WITHOUT_LINKS)
+    .routes = [] { return std::vector{link_endpoints()}; },
+#endif
     .make_service = make_link_service,
 };
 

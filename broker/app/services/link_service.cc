@@ -3,7 +3,6 @@
 #include "broker/control/link_control.h"
 #include "broker/links/link_kinds.h"
 #include "broker/links/runtime/link_supervisor.h"
-#include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/global_parameters.h"
 #include "broker/management/views/link_rows.h"
 #include "broker/member/peer_facts.h"
@@ -51,13 +50,6 @@ bool is_backup(const std::filesystem::path& data_dir) {
 class LinkService final : public Service {
 public:
     explicit LinkService(NodeContext& node) : node_(node) {}
-
-    Result<void> bind() override {
-#ifndef LEVERET_WITHOUT_HTTP_API
-        node_.routes.push_back(link_endpoints());
-#endif
-        return {};
-    }
 
     void attach() override {
         const Config& config = node_.config;

@@ -4,7 +4,6 @@
 #include "broker/control/replica_requests.h"
 #include "broker/management/api/oauth_login.h"
 #include "broker/management/api/slice_queue.h"
-#include "broker/management/controllers/endpoints.h"
 #include "broker/member/cluster_listing.h"
 #include "broker/member/stop_check.h"
 #include "broker/service/http_service.h"
@@ -89,8 +88,6 @@ private:
             [&thread](std::function<void()> slice) { thread.loop().post(std::move(slice)); });
         stop_check_ = std::make_unique<StopCheck>(
             *node.core, thread.loop(), node.members(), config.replicate);
-        std::vector<std::span<const Endpoint>> routes = all_endpoints();
-        routes.insert(routes.end(), node.routes.begin(), node.routes.end());
         api_ = std::make_unique<ManagementApi>(
             Api{api_options(config, node.passwords, node.log),
                 *node.core,
@@ -116,7 +113,7 @@ private:
                     [&node] { return node.cluster_status(); }),
                 std::bind_front(&StopCheck::run, stop_check_.get()),
                 node.parts},
-            routes);
+            node.routes);
     }
 
     /// Handles a request about this node that a user has made at another member.
