@@ -166,7 +166,7 @@ Result<void> ClusterServer::Node::bind(const std::string& wanted) {
             },
             [this](const std::string& host, std::uint16_t port) {
                 queue_links_->note_refused(host, port);
-                if (formation_->on_refused(host, port)) {
+                if (formation_->peers().on_refused(host, port)) {
                     // The leader learns at once that this node has lost the member too.
                     formation_->greet_soon(now_ms());
                     publish_status();
@@ -426,7 +426,7 @@ bool ClusterServer::Node::serve_formation() {
 
 void ClusterServer::Node::send(
     cluster::NodeId to, cluster::FrameType type, storage::Spread message) {
-    const std::optional<cluster::Peer> peer = formation_->peer(to);
+    const std::optional<cluster::Peer> peer = formation_->peers().peer(to);
     if (peer && !versions_.is_too_old(to))
         transport_->send(peer->host, peer->port, type, std::move(message));
 }
@@ -444,17 +444,18 @@ void ClusterServer::Node::publish_status() {
     if (membership_) {
         out.has_diverged = membership_->has_diverged();
         out.leads_all_members = membership_->leads_all_members();
-        if (const auto leader = formation_->peer(membership_->leader())) out.leader = leader->name;
+        if (const auto leader = formation_->peers().peer(membership_->leader()))
+            out.leader = leader->name;
         for (const cluster::NodeId id : membership_->members()) {
             if (id != state.id) out.others.push_back(id);
-            if (formation_->is_linked(id)) out.links.push_back(id);
-            const auto peer = formation_->peer(id);
+            if (formation_->peers().is_linked(id)) out.links.push_back(id);
+            const auto peer = formation_->peers().peer(id);
             const auto role = membership_->configuration().role_of(id);
             out.nodes.push_back(
                 {to_text(id),
                  peer ? peer->name : to_text(id),
                  peer ? host_and_port(peer->host, peer->port) : std::string(),
-                 formation_->is_fresh(id),
+                 formation_->peers().is_fresh(id),
                  role == cluster::Role::voter,
                  formation_->facts_of(id)});
         }

@@ -82,13 +82,15 @@ void ClusterServer::Node::hand_leadership_to(cluster::NodeId heir) {
     serve();
 }
 
-bool ClusterServer::Node::is_there(cluster::NodeId id) const { return formation_->is_heard(id); }
+bool ClusterServer::Node::is_there(cluster::NodeId id) const {
+    return formation_->peers().is_heard(id);
+}
 
 std::vector<cluster::NodeId> ClusterServer::Node::members_named(const std::string& node) const {
     std::vector<cluster::NodeId> exact;
     std::vector<cluster::NodeId> with_port;
     for (const cluster::NodeId id : membership_->members()) {
-        const auto peer = formation_->peer(id);
+        const auto peer = formation_->peers().peer(id);
         if (to_text(id) == node || (peer && peer->name == node))
             exact.push_back(id);
         else if (peer && peer->name == fmt::format("{}:{}", node, peer->port))
@@ -102,7 +104,7 @@ void ClusterServer::Node::forget(const std::string& node, Done done) {
     std::optional<cluster::NodeId> found;
     std::set<std::string> names;
     for (const cluster::NodeId id : members_named(node)) {
-        if (const auto peer = formation_->peer(id)) names.insert(peer->name);
+        if (const auto peer = formation_->peers().peer(id)) names.insert(peer->name);
         // One of two nodes of that name, since one lost its disk, is the one that is lost.
         if (!found || is_there(*found)) found = id;
     }
@@ -135,20 +137,20 @@ void ClusterServer::Node::join(const std::string& target, Done done) {
         target, {to_text(self.id), self.name, self.host, self.port, false});
     if (!candidate) return done({Kind::bad_name});
     if (removed_) return done({Kind::other_cluster});
-    if (formation_->is_self(*candidate)) return done({Kind::itself});
+    if (formation_->peers().is_self(*candidate)) return done({Kind::itself});
     if (formation_->state().cluster) {
-        const auto address = formation_->dialled_at(*candidate);
+        const auto address = formation_->peers().dialled_at(*candidate);
         const bool member = std::ranges::any_of(formation_->state().book, [&](const auto& one) {
-            return (one.host == address.first && one.port == address.second) || one.name == target;
+            return (one.host == address.host && one.port == address.port) || one.name == target;
         });
         if (member) return done({Kind::already_member});
         if (!membership_ || membership_->members().size() > 1) return done({Kind::other_cluster});
-        join_checks_.emplace(transport_->open(address.first, address.second), std::move(done));
+        join_checks_.emplace(transport_->open(address.host, address.port), std::move(done));
         return;
     }
     if (joining_) end_join(Kind::offline);
     joining_ = Joining{std::move(done), now_ms() + kJoinMs, idle_};
-    const auto [host, port] = formation_->dialled_at(*candidate);
+    const auto [host, port] = formation_->peers().dialled_at(*candidate);
     formation_->join(now_ms(), host, port);
     begin_formation();
 }
@@ -175,7 +177,7 @@ void ClusterServer::Node::discover(Peers done) {
             if (result.has_error()) return done(result.error());
             std::vector<std::string> names;
             for (const discovery::Candidate& one : result->candidates) {
-                const auto [host, port] = formation_->dialled_at(one);
+                const auto [host, port] = formation_->peers().dialled_at(one);
                 names.push_back(one.name.empty() ? host_and_port(host, port) : one.name);
             }
             done(names);
@@ -197,7 +199,7 @@ void ClusterServer::Node::mark_cluster(const cluster::ClusterMark& mark) {
 
 void ClusterServer::Node::forget_cluster(const std::string& id, Done done) {
     if (!discovery_ || !discovery_->keeps_marks()) return done({Kind::no_marks, {}});
-    if (const std::string member = formation_->member_of(id); !member.empty())
+    if (const std::string member = formation_->peers().member_of(id); !member.empty())
         return done({Kind::running, member});
     discovery_->forget_mark(id, [this, id, done = std::move(done)](auto result) {
         loop_.post([this, id, done, result = std::move(result)] {
@@ -237,7 +239,7 @@ void ClusterServer::Node::ask_leader(cluster::NodeId node) {
                 }));
         return;
     }
-    if (const auto peer = formation_->peer(leader)) formation_->ask_to_remove(*peer, node);
+    if (const auto peer = formation_->peers().peer(leader)) formation_->ask_to_remove(*peer, node);
 }
 
 void ClusterServer::Node::serve_departures(cluster::FormationOutput& out) {
@@ -288,7 +290,11 @@ void ClusterServer::Node::report_lost_members() {
     std::vector<cluster::LostMembers::Member> others;
     for (const cluster::NodeId id : membership_->members()) {
         if (id == formation_->self().id) continue;
-        others.push_back({id, is_there(id), formation_->has_ended(id), formation_->heard_by(id)});
+        others.push_back(
+            {id,
+             is_there(id),
+             formation_->peers().has_ended(id),
+             formation_->peers().heard_by(id)});
     }
     std::vector<cluster::NodeId> lost = lost_members_.update(now, others);
     if (!membership_->leads_all_members()) lost.clear();
@@ -297,7 +303,7 @@ void ClusterServer::Node::report_lost_members() {
     next_lost_report_ms_ = now + kLookIntervalMs;
     std::vector<ClusterNode> processes;
     for (const cluster::NodeId id : reported_lost_)
-        if (const auto peer = formation_->peer(id)) processes.push_back({id, peer->starts});
+        if (const auto peer = formation_->peers().peer(id)) processes.push_back({id, peer->starts});
     if (!processes.empty() && hooks_.on_members_lost) hooks_.on_members_lost(std::move(processes));
 }
 
@@ -316,9 +322,9 @@ void ClusterServer::Node::look_around() {
     std::vector<cluster::Cleanup::Member> others;
     for (const cluster::NodeId id : membership_->members()) {
         if (id == formation_->self().id) continue;
-        const auto peer = formation_->peer(id);
+        const auto peer = formation_->peers().peer(id);
         others.push_back(
-            {id, peer ? peer->name : to_text(id), is_there(id), formation_->heard_by(id)});
+            {id, peer ? peer->name : to_text(id), is_there(id), formation_->peers().heard_by(id)});
     }
     cleanup_->look(now, others);
     cluster::CleanupOutput out = cleanup_->take();
@@ -347,9 +353,9 @@ void ClusterServer::Node::on_cleanup_list(discovery::DiscoveryResult<discovery::
     }
     std::vector<std::optional<cluster::NodeId>> who;
     for (const discovery::Candidate& one : result->candidates) {
-        who.push_back(formation_->member_at(one));
+        who.push_back(formation_->peers().member_at(one));
         if (who.back()) continue;
-        const auto [host, port] = formation_->dialled_at(one);
+        const auto [host, port] = formation_->peers().dialled_at(one);
         log_.log(
             LogLevel::info,
             "cluster: discovery names {}, which is not the address of a known member, so no member "

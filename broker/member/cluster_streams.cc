@@ -24,7 +24,7 @@ void ClusterServer::Node::make_queue_links() {
     hooks.streams.on_batch = std::ref(hooks_.on_batch);
     hooks.streams.on_farewell = [this](cluster::NodeId peer) {
         loop_.post([this, peer] {
-            formation_->on_farewell(peer);
+            formation_->peers().on_farewell(peer);
             formation_->greet_soon(now_ms());
             publish_status();
         });
@@ -48,8 +48,8 @@ void ClusterServer::Node::make_queue_links() {
 void ClusterServer::Node::serve_streams() {
     std::vector<cluster::Peer> peers;
     for (const cluster::NodeId id : membership_->members()) {
-        const auto peer = formation_->peer(id);
-        if (peer && !versions_.is_too_old(id) && !formation_->is_replaced(id))
+        const auto peer = formation_->peers().peer(id);
+        if (peer && !versions_.is_too_old(id) && !formation_->peers().is_replaced(id))
             peers.push_back(*peer);
     }
     // A link to a member whose address another one has taken over would reach that other member and
@@ -58,7 +58,7 @@ void ClusterServer::Node::serve_streams() {
     std::erase_if(peers, [&](const cluster::Peer& peer) {
         return std::ranges::any_of(all, [&](const cluster::Peer& other) {
             return other.id != peer.id && other.port == peer.port && other.host == peer.host &&
-                   formation_->member_at({"", "", peer.host, peer.port}) == other.id;
+                   formation_->peers().member_at({"", "", peer.host, peer.port}) == other.id;
         });
     });
     if (peers == stream_peers_) return;
@@ -69,7 +69,7 @@ void ClusterServer::Node::serve_streams() {
 void ClusterServer::Node::tell_caught_up() {
     if (told_caught_up_) return;
     for (const cluster::NodeId id : membership_->members()) {
-        const bool awaited = id != formation_->self().id && formation_->is_fresh(id);
+        const bool awaited = id != formation_->self().id && formation_->peers().is_fresh(id);
         if (awaited && !reached_.contains(id) && now_ms() < streams_by_ms_) return;
     }
     std::vector<ClusterNode> others = alive();
@@ -85,13 +85,13 @@ std::vector<ClusterNode> ClusterServer::Node::alive() const {
     for (const cluster::NodeId id : membership_->members()) {
         if (!is_there(id)) continue;
         heard.insert(id);
-        if (const auto others = formation_->heard_by(id))
+        if (const auto others = formation_->peers().heard_by(id))
             heard.insert(others->begin(), others->end());
     }
     heard.erase(formation_->self().id);
     std::vector<ClusterNode> out;
     for (const cluster::NodeId id : heard)
-        if (const auto peer = formation_->peer(id)) out.push_back({id, peer->starts});
+        if (const auto peer = formation_->peers().peer(id)) out.push_back({id, peer->starts});
     return out;
 }
 
@@ -130,9 +130,9 @@ void ClusterServer::Node::ask(
     for (const cluster::NodeId id :
          membership_ ? membership_->members() : std::vector<cluster::NodeId>{}) {
         if (id == formation_->self().id || (only && *only != id)) continue;
-        const auto peer = formation_->peer(id);
+        const auto peer = formation_->peers().peer(id);
         gathering->answers.push_back({id, peer ? peer->name : to_text(id), {}});
-        if (peer && formation_->is_fresh(id)) running.push_back(*peer);
+        if (peer && formation_->peers().is_fresh(id)) running.push_back(*peer);
     }
     gathering->awaited = running.size();
     if (running.empty()) return gathering->done(std::move(gathering->answers));

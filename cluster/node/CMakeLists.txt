@@ -4,16 +4,16 @@ leveret_library(leveret_cluster_node COLD
         cluster_mark.cc
         departures.cc
         formation.cc
-        formation_leave.cc
-        formation_mark.cc
+        formation_context.cc
         formation_message.cc
-        formation_view.cc
-        formation_vote.cc
+        founding.cc
         link_comparison.cc
+        listing_schedule.cc
         lost_members.cc
         membership.cc
         membership_leave.cc
         node_state.cc
+        peer_view.cc
         proposals.cc
         state_file.cc
     LIBRARIES leveret_raft leveret_discovery leveret_storage)

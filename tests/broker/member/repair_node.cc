@@ -115,8 +115,9 @@ void Node::start_membership() {
 
 void Node::serve_departures(const cluster::FormationOutput& out) {
     const auto remove = [this](NodeId id) {
-        return membership_->remove(
-            world_.now_ms, id, false, [this](NodeId one) { return formation_->is_heard(one); });
+        return membership_->remove(world_.now_ms, id, false, [this](NodeId one) {
+            return formation_->peers().is_heard(one);
+        });
     };
     for (const cluster::RemoveAnswer& one : out.remove_answers)
         departures_.answered(one.node, one.status);
@@ -124,7 +125,7 @@ void Node::serve_departures(const cluster::FormationOutput& out) {
         formation_->answer_remove(one.link, one.node, remove(one.node));
     departures_.tick(world_.now_ms, [&](NodeId id) {
         if (membership_->leads()) return departures_.answered(id, remove(id));
-        if (const auto leader = formation_->peer(membership_->leader()))
+        if (const auto leader = formation_->peers().peer(membership_->leader()))
             formation_->ask_to_remove(*leader, id);
     });
 }
@@ -145,7 +146,7 @@ void Node::serve_membership() {
         membership_->persisted(world_.now_ms, out.ticket);
     }
     for (cluster::Outgoing& one : out.messages) {
-        if (const std::optional<cluster::Peer> to = formation_->peer(one.to))
+        if (const std::optional<cluster::Peer> to = formation_->peers().peer(one.to))
             world_.send(machine_, to->port, [bytes = one.bytes.join()](Node& at) {
                 if (at.membership_)
                     at.membership_->receive(

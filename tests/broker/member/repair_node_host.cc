@@ -22,7 +22,7 @@ std::vector<PeerFacts> Node::peers() const {
     std::vector<PeerFacts> found;
     for (const NodeId id : others()) {
         const bool votes = membership_->configuration().role_of(id) == cluster::Role::voter;
-        found.push_back({id, formation_->is_heard(id), votes, std::nullopt});
+        found.push_back({id, formation_->peers().is_heard(id), votes, std::nullopt});
         if (facts_.contains(id)) found.back().facts = facts_.at(id);
     }
     return found;

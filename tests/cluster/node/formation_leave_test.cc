@@ -51,16 +51,16 @@ TEST(FormationLeave, WhoSaysThatItEndsIsGoneAtOnceWhateverComesLate) {
     Hello answer = greeting();
     answer.answer = true;
     node.hears(2, answer);
-    EXPECT_TRUE(node->is_fresh(NodeId{2}));
-    node->on_farewell(NodeId{2});
-    EXPECT_FALSE(node->is_fresh(NodeId{2}));
+    EXPECT_TRUE(node->peers().is_fresh(NodeId{2}));
+    node->peers().on_farewell(NodeId{2});
+    EXPECT_FALSE(node->peers().is_fresh(NodeId{2}));
     node.hears(2, answer);
-    EXPECT_FALSE(node->is_fresh(NodeId{2}));
-    EXPECT_FALSE(node->is_heard(NodeId{2}));
+    EXPECT_FALSE(node->peers().is_fresh(NodeId{2}));
+    EXPECT_FALSE(node->peers().is_heard(NodeId{2}));
     Peer again = Hand::peer(2);
     ++again.starts;
     node.hears(again, answer);
-    EXPECT_TRUE(node->is_fresh(NodeId{2}));
+    EXPECT_TRUE(node->peers().is_fresh(NodeId{2}));
 }
 
 TEST(FormationLeave, WhereNobodyListensAnyMoreNobodyIs) {
@@ -69,12 +69,12 @@ TEST(FormationLeave, WhereNobodyListensAnyMoreNobodyIs) {
     Hello answer = greeting();
     answer.answer = true;
     node.hears(2, answer);
-    EXPECT_FALSE(node->on_refused("h3", kHandPort));
-    EXPECT_TRUE(node->is_fresh(NodeId{2}));
-    EXPECT_TRUE(node->on_refused("h2", kHandPort));
-    EXPECT_FALSE(node->is_fresh(NodeId{2}));
+    EXPECT_FALSE(node->peers().on_refused("h3", kHandPort));
+    EXPECT_TRUE(node->peers().is_fresh(NodeId{2}));
+    EXPECT_TRUE(node->peers().on_refused("h2", kHandPort));
+    EXPECT_FALSE(node->peers().is_fresh(NodeId{2}));
     node.hears(2, answer);
-    EXPECT_TRUE(node->is_fresh(NodeId{2}));
+    EXPECT_TRUE(node->peers().is_fresh(NodeId{2}));
 }
 
 TEST(FormationLeave, AFormerMemberThatGreetsIsToldSo) {
@@ -89,7 +89,7 @@ TEST(FormationLeave, AFormerMemberThatGreetsIsToldSo) {
     EXPECT_EQ(answers[0].first.link, 3u);
     EXPECT_EQ(answers[0].second.node, NodeId{3});
     EXPECT_EQ(answers[0].second.status, RemoveStatus::done);
-    EXPECT_FALSE(node->is_heard(NodeId{3}));
+    EXPECT_FALSE(node->peers().is_heard(NodeId{3}));
     // A founder that has gone does not come back to the book.
     node.hears(2, greeting());
     EXPECT_EQ(node.state().book.size(), 2u);
@@ -113,27 +113,27 @@ TEST(FormationLeave, ItSaysWhomItHasHeardLately) {
     from.heard = {NodeId{1}, NodeId{3}};
     node.hears(2, from);
     EXPECT_EQ(node.said<Hello>().back().heard, (std::vector<NodeId>{NodeId{2}}));
-    EXPECT_EQ(node->heard_by(NodeId{2}), from.heard);
-    EXPECT_FALSE(node->heard_by(NodeId{3}).has_value());
+    EXPECT_EQ(node->peers().heard_by(NodeId{2}), from.heard);
+    EXPECT_FALSE(node->peers().heard_by(NodeId{3}).has_value());
     node.waits(6000);
-    EXPECT_FALSE(node->is_heard(NodeId{2}));
-    EXPECT_FALSE(node->heard_by(NodeId{2}).has_value());
+    EXPECT_FALSE(node->peers().is_heard(NodeId{2}));
+    EXPECT_FALSE(node->peers().heard_by(NodeId{2}).has_value());
 }
 
 TEST(FormationLeave, ACandidateIsAMemberByItsIdOrByWhoAnswersThereLately) {
     Hand node(1, {}, member());
     node.synced();
     node->set_cluster(NodeId{1}, {NodeId{1}, NodeId{2}, NodeId{3}});
-    EXPECT_EQ(node->member_at({to_text(NodeId{3}), "", "h9", 0}), NodeId{3});
-    EXPECT_EQ(node->member_at({"no id", "", "h9", 0}), std::nullopt);
-    EXPECT_EQ(node->member_at({"", "rabbit@2", "h2", 0}), std::nullopt);
+    EXPECT_EQ(node->peers().member_at({to_text(NodeId{3}), "", "h9", 0}), NodeId{3});
+    EXPECT_EQ(node->peers().member_at({"no id", "", "h9", 0}), std::nullopt);
+    EXPECT_EQ(node->peers().member_at({"", "rabbit@2", "h2", 0}), std::nullopt);
     Hello answer = greeting();
     answer.answer = true;
     node.hears_at("h2", Hand::peer(2), answer);
-    EXPECT_EQ(node->member_at({"", "", "h2", 0}), NodeId{2});
-    EXPECT_EQ(node->member_at({"", "", "h1", 25672}), NodeId{1});
+    EXPECT_EQ(node->peers().member_at({"", "", "h2", 0}), NodeId{2});
+    EXPECT_EQ(node->peers().member_at({"", "", "h1", 25672}), NodeId{1});
     node.waits(6000);
-    EXPECT_EQ(node->member_at({"", "", "h2", 0}), std::nullopt);
+    EXPECT_EQ(node->peers().member_at({"", "", "h2", 0}), std::nullopt);
 }
 
 TEST(FormationLeave, ASuccessorThatGreetsReplacesTheIdThatLastAnsweredAtItsAddress) {
@@ -146,12 +146,12 @@ TEST(FormationLeave, ASuccessorThatGreetsReplacesTheIdThatLastAnsweredAtItsAddre
     Peer other = Hand::peer(2);
     other.id = NodeId{9};
     node.hears(other, Hello());
-    EXPECT_FALSE(node->is_replaced(NodeId{2}));
+    EXPECT_FALSE(node->peers().is_replaced(NodeId{2}));
     other.id = NodeId{(std::uint64_t{1} << 40) | 2};
     node.hears(other, Hello());
-    EXPECT_TRUE(node->is_replaced(NodeId{2}));
-    EXPECT_FALSE(node->is_replaced(other.id));
-    EXPECT_FALSE(node->is_replaced(NodeId{3}));
+    EXPECT_TRUE(node->peers().is_replaced(NodeId{2}));
+    EXPECT_FALSE(node->peers().is_replaced(other.id));
+    EXPECT_FALSE(node->peers().is_replaced(NodeId{3}));
 }
 
 TEST(FormationLeave, WhoIsToldWhereToJoinFoundsNothingAndAsksNobodyElse) {

@@ -125,8 +125,8 @@ TEST(Formation, WhoIsListedAtAnotherAddressThanItTellsIsNobodyElse) {
     node.hears_at("nat1", Hand::peer(1), answer);
     node.hears_at("nat2", Hand::peer(2), answer);
     EXPECT_EQ(terms_of(node).size, 2u);
-    EXPECT_TRUE(node->is_self({"", "", "nat1", 0}));
-    EXPECT_EQ(node->member_at({"", "", "nat2", 0}), NodeId{2});
+    EXPECT_TRUE(node->peers().is_self({"", "", "nat1", 0}));
+    EXPECT_EQ(node->peers().member_at({"", "", "nat2", 0}), NodeId{2});
     // Its own second address is asked on, or it would be forgotten whose it is.
     node.waits(250);
     const auto hellos = node.said_to<Hello>();
@@ -140,7 +140,7 @@ TEST(Formation, AnAnswerOnALinkOfTheOtherOneSaysNothingOfAddresses) {
     Hello answer;
     answer.answer = true;
     node.hears(2, answer);
-    EXPECT_EQ(node->member_at({"", "", "h2", 0}), std::nullopt);
+    EXPECT_EQ(node->peers().member_at({"", "", "h2", 0}), std::nullopt);
 }
 
 TEST(Formation, AnOlderBallotIsRefusedAndANewerOneIsToldWhatWasAgreed) {
@@ -209,7 +209,7 @@ TEST(Formation, AMemberIsFoundAtItsNewAddress) {
     Formation formation(options, state, random);
     formation.start(1000);
     formation.receive(1000, {2, {}, 0}, message);
-    EXPECT_EQ(formation.peer(NodeId{2})->port, 31000);
+    EXPECT_EQ(formation.peers().peer(NodeId{2})->port, 31000);
     EXPECT_TRUE(formation.take().book_changed);
 }
 
