@@ -35,15 +35,19 @@ leveret_library(leveret_rocks_store
     SOURCES
         chunk_db.cc
         cold_reader.cc
+        cold_store.cc
+        disk_room.cc
         fork_exit.cc
         live_filter.cc
         patient_files.cc
+        reclaimer.cc
         retirement.cc
+        retirer.cc
         rocks_store.cc
-        rocks_store_background.cc
-        rocks_store_damage.cc
         store_checker.cc
+        store_context.cc
         store_copy.cc
+        store_reader.cc
         table_check.cc
         table_repair.cc
         table_sweeper.cc

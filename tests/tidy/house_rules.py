@@ -68,7 +68,7 @@ BANNED = [
     ("the wall clock", re.compile(r"\bsystem_clock::now\b"), ("protocol/base/system_clock.cc",)),
     ("the steady clock", re.compile(r"\bsteady_clock::now\b"),
      # The reclaimer paces itself by how long its own work took; nothing that it decides depends on it.
-     ("protocol/base/system_clock.cc", "storage/rocks_store_background.cc", "broker/amqp_client/",
+     ("protocol/base/system_clock.cc", "storage/reclaimer.cc", "broker/amqp_client/",
       "broker/bench/", "bench/", "tests/")),
     ("C's randomness", re.compile(r"(?<![\w.>])s?rand\s*\("), ()),
     ("the system's randomness", re.compile(r"\brandom_device\b"),

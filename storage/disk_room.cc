@@ -1,0 +1,67 @@
+#include "storage/disk_room.h"
+
+namespace lvt::storage {
+
+bool DiskRoom::is_full() const { return ballast_.is_used() || journal_waits_ || chunks_wait_ > 0; }
+
+bool DiskRoom::make_room_for_journal() {
+    if (release(store_.options.segment_bytes, 0)) return true;
+    // Before the start, no client could make room.
+    if (store_.phase() != Phase::running) return false;
+    if (!journal_waits_.exchange(true)) {
+        store_.log.log(
+            LogLevel::critical,
+            "the disk of {} is full: nothing is confirmed until it has room for {} bytes",
+            store_.options.dir.string(),
+            store_.options.segment_bytes);
+    }
+    return store_.pause(kFullDiskInterval, Phase::closing);
+}
+
+void DiskRoom::make_room_for_chunks() {
+    (void)release(store_.options.memtable_bytes, store_.options.segment_bytes);
+}
+
+bool DiskRoom::wait_for_room(const std::string& refusal, const std::function<bool()>& try_again) {
+    ++chunks_wait_;
+    store_.log.log(LogLevel::error, "{}", refusal);
+    bool found = false;
+    while (!found) {
+        make_room_for_chunks();
+        if (!store_.pause(kFullDiskInterval, Phase::stopping)) break;
+        found = try_again();
+    }
+    --chunks_wait_;
+    return found;
+}
+
+bool DiskRoom::release(std::uint64_t bytes, std::uint64_t rest) {
+    if (!ballast_.give(bytes, rest)) return false;
+    on_released_();
+    return true;
+}
+
+Result<void> DiskRoom::with_room(const Operation& operation) {
+    for (;;) {
+        Result<void> result = operation();
+        const bool full = result.has_error() && result.error().kind == ErrorKind::no_space;
+        if (full && store_.fs.remove(store_.options.dir / "scratch").has_value()) continue;
+        if (full && ballast_.give(store_.options.segment_bytes)) continue;
+        ballast_.regain();
+        return result;
+    }
+}
+
+Result<void> DiskRoom::insist(const Operation& operation) {
+    Result<void> result;
+    const auto try_it = [&] {
+        result = operation();
+        return result.has_value() || result.error().kind != ErrorKind::no_space;
+    };
+    if (store_.is_stopping() ||
+        (!try_it() && !wait_for_room(Bytes(result.error().message), try_it)))
+        return Error{ErrorKind::io, "the store stops"};
+    return result;
+}
+
+}  // namespace lvt::storage

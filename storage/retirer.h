@@ -1,0 +1,80 @@
+// The Retirer moves old commits from the journal to the ColdStore, on its own thread. That thread
+// also fills the ballast, and makes copies, during which nothing may be retired.
+#pragma once
+
+#include "storage/cold_store.h"
+
+namespace lvt::storage {
+
+/// Any thread may call it.
+class Retirer {
+public:
+    /// It runs before the journal's segments are reused. The flag says that free_space() asked.
+    using OnRetired = std::function<void(Lsn target, bool frees_space)>;
+
+    Retirer(
+        StoreContext& store, Ballast& ballast, Journal& journal, ColdStore& cold,
+        OnRetired on_retired)
+        : store_(store),
+          ballast_(ballast),
+          journal_(journal),
+          cold_(cold),
+          on_retired_(std::move(on_retired)) {}
+
+    /// It must be called before the journal starts.
+    void start();
+    void join();
+
+    void on_durable();
+    void provide_snapshot(StateSnapshot snapshot);
+    /// The retirement begins when `last` is durable.
+    void retire_up_to(Lsn last);
+    /// Asks for a snapshot, because only that tells all that is settled or deleted.
+    void free_space();
+    /// The ballast should grow.
+    void fill_ballast();
+    /// Some ballast was released, so the thread begins to watch for free space.
+    void on_ballast_used() {
+        thread_.tell([] {});
+    }
+    /// The copy begins when `upto` is durable.
+    void copy_to(CopyRequest request, Lsn upto);
+    void end_copy(std::optional<Lsn> whole_up_to);
+
+private:
+    using Lock = StoreThread::Lock;
+    enum class SpaceSnapshot : std::uint8_t { none, needed, requested };
+    struct Copy {
+        CopyRequest request;
+        Lsn upto;
+        /// This is set by end_copy().
+        std::optional<Result<Lsn>> whole_up_to;
+    };
+
+    Result<void> run();
+    std::optional<Lsn> next_target() const;
+    bool can_retire() const;
+    bool copy_is_due() const;
+    void copy(Lock& lock);
+    /// Returns the argument of end_copy().
+    Result<Lsn> await_end_of_copy();
+
+    StoreContext& store_;
+    Ballast& ballast_;
+    Journal& journal_;
+    ColdStore& cold_;
+    OnRetired on_retired_;
+
+    /// Its mutex guards the rest.
+    StoreThread thread_;
+    SpaceSnapshot space_snapshot_ = SpaceSnapshot::none;
+    bool ballast_grows_ = false;
+    /// The commits up to this one are retired.
+    Lsn applied_;
+    Lsn early_;
+    std::optional<Lsn> wanted_;
+    std::optional<StateSnapshot> provided_;
+    std::optional<Copy> copy_;
+};
+
+}  // namespace lvt::storage
