@@ -94,6 +94,8 @@ leveret_library(leveret_core CORE_HEADERS
         remote/remote_publishes.cc
         remote/remote_queues.cc
         replication/committed_entries.cc
+        replication/shard_leadership.cc
+        replication/shard_replica.cc
         replication/shards.cc
         replication/unsubmitted_entries.cc
         replication/unused_shards.cc
@@ -162,14 +164,9 @@ leveret_library(leveret_core CORE_HEADERS
         replication/queue_migration.cc
         replication/read_index.cc
         replication/shard_catch_up.cc
-        replication/shard_catch_up_votes.cc
         replication/shard_entry.cc
-        replication/shard_handover.cc
-        replication/shard_history.cc
-        replication/shard_invariants.cc
         replication/shard_leftovers.cc
         replication/shard_members.cc
-        replication/shard_operations.cc
         replication/shard_placement.cc
         replication/shard_sharing.cc
         stream/stream_arguments.cc
