@@ -5,7 +5,7 @@ leveret_library(leveret_amqp_client
         client_connection.cc
         client_tls.cc
         endpoint.cc
-        link_login.cc
+        handshake.cc
         link_uri.cc
         outbound_socket.cc
         server_greeting.cc

@@ -1,12 +1,15 @@
 #include "broker/amqp_client/client_connection.h"
 
+#include "broker/amqp_client/handshake.h"
 #include "protocol/amqp/frame_decoder.h"
 #include "protocol/amqp/method_frame.h"
+#include "protocol/base/retry_later.h"
 
 #include <fmt/format.h>
 #include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -19,7 +22,6 @@
 namespace lvt::broker {
 namespace {
 
-constexpr std::uint32_t kFrameMax = 128 * 1024;
 constexpr auto kAnswerTimeout = std::chrono::seconds(60);
 constexpr timeval kReceiveTimeout{.tv_sec = 0, .tv_usec = 50'000};
 constexpr timeval kSendTimeout{.tv_sec = 0, .tv_usec = 200'000};
@@ -42,36 +44,21 @@ void set_options(int descriptor) {
 
 }  // namespace
 
-ClientConnection::ClientConnection(int descriptor, std::uint32_t frame_max)
-    : descriptor_(descriptor), frame_max_(frame_max), input_(frame_max) {}
-
-ClientConnection::ClientConnection(ClientConnection&& other) noexcept
-    : descriptor_(std::exchange(other.descriptor_, -1)),
-      tls_(std::move(other.tls_)),
-      frame_max_(other.frame_max_),
-      input_(std::move(other.input_)),
-      server_(std::move(other.server_)) {}
-
-ClientConnection::~ClientConnection() {
-    if (descriptor_ >= 0) ::close(descriptor_);
+ClientConnection::ClientConnection(OwnedFd socket)
+    : socket_(std::move(socket)), frame_max_(kClientFrameMax), input_(kClientFrameMax) {
+    set_options(descriptor());
 }
 
 Result<ClientConnection> ClientConnection::open(const AmqpUrl& url, ByteView connection_name) {
-    Result<int> connected = connect(url);
-    if (connected.has_error()) return std::move(connected).error();
-    const int descriptor = *connected;
-    ClientConnection connection(descriptor, kFrameMax);
-    set_options(descriptor);
-    if (url.tls) {
-        Result<ClientTls> tls = ClientTls::handshake(descriptor, url);
-        if (tls.has_error()) return std::move(tls).error();
-        connection.tls_ = std::move(*tls);
-    }
+    Result<OwnedFd> socket = connect(url);
+    if (socket.has_error()) return std::move(socket).error();
+    ClientConnection connection(std::move(*socket));
+    if (url.tls) LVT_TRY(connection.start_tls(url));
     LVT_TRY(connection.log_in(url, connection_name));
     return connection;
 }
 
-Result<int> ClientConnection::connect(const AmqpUrl& url) {
+Result<OwnedFd> ClientConnection::connect(const AmqpUrl& url) {
     addrinfo hints{};
     hints.ai_socktype = SOCK_STREAM;
     addrinfo* addresses = nullptr;
@@ -86,7 +73,7 @@ Result<int> ClientConnection::connect(const AmqpUrl& url) {
         if (descriptor < 0) continue;
         if (::connect(descriptor, address->ai_addr, address->ai_addrlen) == 0) {
             ::freeaddrinfo(addresses);
-            return descriptor;
+            return OwnedFd(descriptor);
         }
         error = system_error(fmt::format("cannot connect to {}:{}", url.host, url.port));
         ::close(descriptor);
@@ -95,26 +82,31 @@ Result<int> ClientConnection::connect(const AmqpUrl& url) {
     return error;
 }
 
-Result<void> ClientConnection::log_in(const AmqpUrl& url, ByteView connection_name) {
-    LVT_TRY(send(amqp::kProtocolHeader));
-    LVT_TRY(start(url, connection_name));
-    Result<amqp::Method> method = next_method(0);
-    if (method.has_error()) return std::move(method).error();
-    const auto* tune = std::get_if<amqp::ConnectionTune>(&*method);
-    if (!tune) return Error{ErrorKind::io, "the server does not tune the connection"};
-    amqp::ConnectionTuneOk tune_ok;
-    tune_ok.channel_max = tune->channel_max;
-    tune_ok.frame_max = tune->frame_max == 0 ? kFrameMax : std::min(tune->frame_max, kFrameMax);
-    frame_max_ = tune_ok.frame_max;
-    LVT_TRY(send(0, tune_ok));
-    amqp::ConnectionOpen open;
-    open.virtual_host = url.virtual_host;
-    Result<amqp::Method> answer = call(0, open);
-    if (answer.has_error()) return std::move(answer).error();
-    return {};
+Result<void> ClientConnection::start_tls(const AmqpUrl& url) {
+    Result<std::unique_ptr<TlsStream>> tls = make_client_tls(url, descriptor());
+    if (tls.has_error()) return std::move(tls).error();
+    tls_ = std::move(*tls);
+    const auto deadline = std::chrono::steady_clock::now() + kAnswerTimeout;
+    while (std::chrono::steady_clock::now() < deadline) {
+        const TlsStream::Handshake step = tls_->handshake();
+        if (step == TlsStream::Handshake::done) return {};
+        if (step == TlsStream::Handshake::failed)
+            return Error{ErrorKind::io, "TLS: " + tls_->failure()};
+        await(step == TlsStream::Handshake::wants_read ? POLLIN : POLLOUT, kSendTimeout);
+    }
+    return Error{ErrorKind::io, "TLS: the server does not answer"};
 }
 
-Result<void> ClientConnection::start(const AmqpUrl& url, ByteView connection_name) {
+bool ClientConnection::await(short events, timeval timeout) const {
+    pollfd wanted{.fd = descriptor(), .events = events, .revents = 0};
+    return ::poll(&wanted, 1, static_cast<int>(timeout.tv_usec / 1000)) > 0;
+}
+
+Result<void> ClientConnection::log_in(const AmqpUrl& url, ByteView connection_name) {
+    LinkUri uri;
+    uri.url = url;
+    uri.url.heartbeat = 0;
+    LVT_TRY(send(amqp::kProtocolHeader));
     Result<amqp::Method> method = next_method(0);
     if (method.has_error()) return std::move(method).error();
     const auto* start = std::get_if<amqp::ConnectionStart>(&*method);
@@ -123,39 +115,33 @@ Result<void> ClientConnection::start(const AmqpUrl& url, ByteView connection_nam
         "{} {}",
         text_of(start->server_properties, "product"),
         text_of(start->server_properties, "version"));
-    amqp::Table capabilities;
-    capabilities.add_bool("authentication_failure_close", true)
-        .add_bool("basic.nack", true)
-        .add_bool("connection.blocked", true);
-    amqp::ConnectionStartOk answer;
-    answer.client_properties.add_string("product", "leveret")
-        .add_string("connection_name", connection_name)
-        .add_table("capabilities", capabilities);
-    answer.mechanism = "PLAIN";
-    answer.response = fmt::format("{}{}{}{}", '\0', url.user, '\0', url.password);
-    answer.locale = "en_US";
-    return send(0, answer);
+    method = call(0, login_of(uri, connection_name));
+    if (method.has_error()) return std::move(method).error();
+    const auto* tune = std::get_if<amqp::ConnectionTune>(&*method);
+    if (!tune) return Error{ErrorKind::io, "the server does not tune the connection"};
+    const amqp::ConnectionTuneOk tuning = tuning_of(uri, *tune);
+    frame_max_ = tuning.frame_max;
+    LVT_TRY(send(0, tuning));
+    method = call(0, amqp::ConnectionOpen{.virtual_host = url.virtual_host});
+    if (method.has_error()) return std::move(method).error();
+    return {};
 }
 
 Result<void> ClientConnection::send(ByteView octets, const std::atomic<bool>* abandon) {
     while (!octets.empty()) {
-        const Result<std::optional<std::size_t>> sent = send_some(octets);
-        if (sent.has_error()) return sent.error();
-        if (*sent)
-            octets.remove_prefix(**sent);
-        else if (abandon && *abandon)
+        const ssize_t sent = tls_
+                                 ? tls_->send(octets)
+                                 : ::send(descriptor(), octets.data(), octets.size(), MSG_NOSIGNAL);
+        if (sent >= 0) {
+            octets.remove_prefix(static_cast<std::size_t>(sent));
+            continue;
+        }
+        if (!can_retry_later(errno)) return system_error("sending");
+        const bool has_room = tls_ && await(POLLOUT, kSendTimeout);
+        if (!has_room && abandon && *abandon)
             return Error{ErrorKind::io, "the server has stopped reading"};
     }
     return {};
-}
-
-Result<std::optional<std::size_t>> ClientConnection::send_some(ByteView octets) {
-    if (tls_) return tls_->send(octets);
-    const ssize_t sent = ::send(descriptor_, octets.data(), octets.size(), MSG_NOSIGNAL);
-    if (sent >= 0) return std::optional(static_cast<std::size_t>(sent));
-    const bool again = errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR;
-    if (!again) return system_error("sending");
-    return std::optional<std::size_t>();
 }
 
 Result<void> ClientConnection::send(std::uint16_t channel, const amqp::Method& method) {
@@ -169,21 +155,17 @@ Result<void> ClientConnection::send(std::uint16_t channel, const amqp::Method& m
 Result<std::size_t> ClientConnection::receive(Wait wait) {
     if (input_.broken()) return Error{ErrorKind::io, "the server does not send AMQP frames"};
     char* const space = input_.space();
-    if (tls_) {
-        const Result<std::size_t> got =
-            tls_->receive(space, input_.space_bytes(), wait == Wait::briefly);
-        if (got.has_value()) input_.received(*got);
-        return got;
-    }
+    if (tls_ && wait == Wait::briefly && !tls_->holds_input()) await(POLLIN, kReceiveTimeout);
     const int flags = wait == Wait::no ? MSG_DONTWAIT : 0;
-    const ssize_t received = ::recv(descriptor_, space, input_.space_bytes(), flags);
+    const ssize_t received = tls_ ? tls_->receive(space, input_.space_bytes())
+                                  : ::recv(descriptor(), space, input_.space_bytes(), flags);
     if (received > 0) {
         input_.received(static_cast<std::size_t>(received));
         return static_cast<std::size_t>(received);
     }
+    if (tls_ && !tls_->failure().empty()) return Error{ErrorKind::io, "TLS: " + tls_->failure()};
     if (received == 0) return Error{ErrorKind::io, "the server closed the socket"};
-    const bool nothing = errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR;
-    if (nothing) return std::size_t{0};
+    if (can_retry_later(errno)) return std::size_t{0};
     return system_error("receiving");
 }
 
@@ -198,6 +180,7 @@ Result<amqp::Method> ClientConnection::next_method(std::uint16_t channel) {
             if (method.has_error()) return Error{ErrorKind::io, method.error().text};
             LVT_TRY(error_of(*method));
             const bool unasked = std::holds_alternative<amqp::BasicDeliver>(*method) ||
+                                 std::holds_alternative<amqp::BasicCancel>(*method) ||
                                  std::holds_alternative<amqp::ConnectionBlocked>(*method) ||
                                  std::holds_alternative<amqp::ConnectionUnblocked>(*method);
             if (frame.channel == channel && !unasked) return std::move(*method);

@@ -5,7 +5,10 @@
 #include "broker/amqp_client/client_tls.h"
 #include "broker/amqp_client/frame_input.h"
 #include "protocol/amqp/method.h"
+#include "protocol/base/owned_fd.h"
 #include "protocol/base/result.h"
+
+#include <sys/time.h>
 
 #include <atomic>
 
@@ -14,17 +17,13 @@ namespace lvt::broker {
 /// One thread. Errors are those of the socket, or what the server said when it closed the connection or the channel.
 class ClientConnection {
 public:
-    /// Connects and logs in with PLAIN; heartbeats off, frames of at most 128 KB.
+    /// Connects and logs in; heartbeats off, frames of at most 128 KB.
     static Result<ClientConnection> open(const AmqpUrl& url, ByteView connection_name);
-
-    ClientConnection(ClientConnection&& other) noexcept;
-    ClientConnection& operator=(ClientConnection&&) = delete;
-    ~ClientConnection();
 
     /// "RabbitMQ 3.10.8"; from the server's properties.
     const Bytes& server() const { return server_; }
     std::uint32_t frame_max() const { return frame_max_; }
-    int descriptor() const { return descriptor_; }
+    int descriptor() const { return socket_.get(); }
 
     /// Writes all of it, waiting as long as the server does not read, but gives up once `*abandon` is true.
     Result<void> send(ByteView octets, const std::atomic<bool>* abandon = nullptr);
@@ -49,16 +48,16 @@ public:
     static Result<void> error_of(const amqp::Method& method);
 
 private:
-    ClientConnection(int descriptor, std::uint32_t frame_max);
-    static Result<int> connect(const AmqpUrl& url);
-    /// Returns the bytes written, or nothing if the socket took none for a moment.
-    Result<std::optional<std::size_t>> send_some(ByteView octets);
+    explicit ClientConnection(OwnedFd socket);
+    static Result<OwnedFd> connect(const AmqpUrl& url);
+    Result<void> start_tls(const AmqpUrl& url);
+    /// TlsStream never blocks, so this waits for the socket in its place, for less than a second.
+    bool await(short events, timeval timeout) const;
     Result<void> log_in(const AmqpUrl& url, ByteView connection_name);
-    Result<void> start(const AmqpUrl& url, ByteView connection_name);
     Result<amqp::Method> next_method(std::uint16_t channel);
 
-    int descriptor_;
-    std::optional<ClientTls> tls_;
+    OwnedFd socket_;
+    std::unique_ptr<TlsStream> tls_;
     std::uint32_t frame_max_;
     FrameInput input_;
     Bytes server_;

@@ -6,15 +6,11 @@
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
-#include <poll.h>
 
-#include <chrono>
 #include <filesystem>
 
 namespace lvt::broker {
 namespace {
-
-constexpr auto kHandshakeTimeout = std::chrono::seconds(60);
 
 Error tls_error(ByteView what) {
     const unsigned long code = ERR_get_error();
@@ -64,16 +60,9 @@ void use_name(SSL* ssl, const AmqpUrl& url) {
     }
 }
 
-bool is_for_later(SSL* ssl, int result) {
-    const int error = SSL_get_error(ssl, result);
-    return error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE;
-}
-
 }  // namespace
 
-void ClientTls::Free::operator()(ssl_st* ssl) const { SSL_free(ssl); }
-
-Result<ssl_st*> new_client_session(const AmqpUrl& url) {
+Result<std::unique_ptr<TlsStream>> make_client_tls(const AmqpUrl& url, int socket) {
     // Opening a pipe or a device could block for ever.
     for (const Bytes* const file : {&url.cacertfile, &url.certfile, &url.keyfile}) {
         std::error_code error;
@@ -94,53 +83,7 @@ Result<ssl_st*> new_client_session(const AmqpUrl& url) {
     if (!session) return Error{ErrorKind::io, "no memory for TLS"};
     if (!url.sends_no_name) use_name(session, url);
     SSL_set_connect_state(session);
-    return session;
-}
-
-Result<ClientTls> ClientTls::handshake(int descriptor, const AmqpUrl& url) {
-    const Result<SSL*> session = new_client_session(url);
-    if (session.has_error()) return session.error();
-    ClientTls tls(descriptor);
-    tls.ssl_.reset(*session);
-    if (SSL_set_fd(*session, descriptor) != 1) return Error{ErrorKind::io, "no memory for TLS"};
-    const auto deadline = std::chrono::steady_clock::now() + kHandshakeTimeout;
-    while (std::chrono::steady_clock::now() < deadline) {
-        const int result = SSL_connect(tls.ssl_.get());
-        if (result == 1) return tls;
-        if (!is_for_later(tls.ssl_.get(), result)) return tls_error("TLS");
-    }
-    return Error{ErrorKind::io, "TLS: the server does not answer"};
-}
-
-Result<std::optional<std::size_t>> ClientTls::send(ByteView octets) {
-    ERR_clear_error();
-    std::size_t sent = 0;
-    const int result = SSL_write_ex(ssl_.get(), octets.data(), octets.size(), &sent);
-    if (result == 1) return std::optional(sent);
-    if (is_for_later(ssl_.get(), result)) return std::optional<std::size_t>();
-    return tls_error("sending");
-}
-
-bool ClientTls::has_input() const {
-    if (SSL_has_pending(ssl_.get()) == 1) return true;
-    pollfd readable{.fd = descriptor_, .events = POLLIN, .revents = 0};
-    return ::poll(&readable, 1, 0) > 0;
-}
-
-Result<std::size_t> ClientTls::receive(char* space, std::size_t size, bool wait) {
-    std::size_t filled = 0;
-    while (filled < size && ((wait && filled == 0) || has_input())) {
-        ERR_clear_error();
-        std::size_t got = 0;
-        const int result = SSL_read_ex(ssl_.get(), space + filled, size - filled, &got);
-        filled += got;
-        if (result == 1) continue;
-        if (is_for_later(ssl_.get(), result) || filled > 0) break;
-        if (SSL_get_error(ssl_.get(), result) == SSL_ERROR_ZERO_RETURN)
-            return Error{ErrorKind::io, "the server closed the connection"};
-        return tls_error("receiving");
-    }
-    return filled;
+    return std::make_unique<TlsStream>(SslPtr(session), socket);
 }
 
 }  // namespace lvt::broker

@@ -1,6 +1,6 @@
 #include "broker/amqp_client/endpoint.h"
 
-#include "broker/amqp_client/link_login.h"
+#include "broker/amqp_client/handshake.h"
 #include "broker/amqp_client/outbound_socket.h"
 #include "protocol/amqp/command_assembler.h"
 #include "protocol/amqp/frame_decoder.h"
@@ -16,10 +16,8 @@ namespace lvt::broker {
 
 namespace {
 
-constexpr std::uint32_t kEndpointFrameMax = 128 * 1024;
 /// This is RabbitMQ's highest max_message_size.
 constexpr std::uint64_t kCarriedBodyMax = 512 * 1024 * 1024;
-constexpr std::uint16_t kDefaultHeartbeatSeconds = 10;
 constexpr Milliseconds kEndpointTick{500};
 constexpr Milliseconds kReplyTimeout{60'000};
 constexpr Milliseconds kBackgroundCloseTimeout{3000};
@@ -30,12 +28,6 @@ bool has_no_wait(const amqp::Method& method) {
         return false;
     };
     return std::visit(of, method);
-}
-
-/// Returns the lower of two limits, where 0 is no limit.
-template <class Number>
-Number lower_limit(Number left, Number right) {
-    return left == 0 || right == 0 ? std::max(left, right) : std::min(left, right);
 }
 
 }  // namespace
@@ -275,7 +267,7 @@ private:
     }
 
     void begin_body(Channel& channel, std::uint64_t size) {
-        if (size <= kEndpointFrameMax ||
+        if (size <= kClientFrameMax ||
             !std::holds_alternative<amqp::BasicDeliver>(channel.assembler.method()))
             return channel.message.body.reserve(size);
         channel.has_large_body = true;
@@ -320,18 +312,12 @@ private:
     }
 
     void tune(const amqp::ConnectionTune& offer) {
-        const AmqpUrl& url = uri_.url;
-        frame_max_ = std::max(
-            lower_limit(lower_limit(offer.frame_max, url.frame_max), kEndpointFrameMax),
-            amqp::kFrameMaxLowest);
-        const std::uint16_t seconds = url.heartbeat.value_or(
-            uri_.local ? 0 : lower_limit(offer.heartbeat, kDefaultHeartbeatSeconds));
-        heartbeat_ = std::chrono::seconds(seconds);
-        channel_max = lower_limit(offer.channel_max, url.channel_max);
-        write(0, amqp::ConnectionTuneOk{channel_max, frame_max_, seconds});
-        amqp::ConnectionOpen open;
-        open.virtual_host = url.virtual_host;
-        write(0, open);
+        const amqp::ConnectionTuneOk tuning = tuning_of(uri_, offer);
+        channel_max = tuning.channel_max;
+        frame_max_ = tuning.frame_max;
+        heartbeat_ = std::chrono::seconds(tuning.heartbeat);
+        write(0, tuning);
+        write(0, amqp::ConnectionOpen{.virtual_host = uri_.url.virtual_host});
     }
 
     void on_method(std::uint16_t number, Channel& channel, amqp::Method& method) {
@@ -419,7 +405,7 @@ private:
     Phase phase_ = Phase::opening;
     bool greeted_ = false;
     /// Brokers send a header frame whole, even if it exceeds the negotiated size.
-    amqp::FrameDecoder decoder_{8 * kEndpointFrameMax};
+    amqp::FrameDecoder decoder_{8 * kClientFrameMax};
     Channel control_;
     std::map<std::uint16_t, Channel> channels_;
     /// This channel's large body waits for continue_body().
@@ -428,7 +414,7 @@ private:
     /// This input came behind that body's header.
     Bytes unread_;
     bool pause_wanted_ = false;
-    std::uint32_t frame_max_ = kEndpointFrameMax;
+    std::uint32_t frame_max_ = kClientFrameMax;
     std::size_t pending_calls_ = 0;
     Milliseconds heartbeat_{0};
     Milliseconds received_at_{0};

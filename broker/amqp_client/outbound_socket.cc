@@ -71,9 +71,9 @@ void OutboundSocket::on_connected() {
     const unsigned no_timeout = 0;
     ::setsockopt(socket_->fd(), IPPROTO_TCP, TCP_USER_TIMEOUT, &no_timeout, sizeof no_timeout);
     if (url_.tls) {
-        const Result<ssl_st*> session = new_client_session(url_);
-        if (session.has_error()) return break_later(session.error().message);
-        tls_ = std::make_unique<TlsStream>(SslPtr(*session), socket_->fd());
+        Result<std::unique_ptr<TlsStream>> tls = make_client_tls(url_, socket_->fd());
+        if (tls.has_error()) return break_later(tls.error().message);
+        tls_ = std::move(*tls);
     }
     phase_ = Phase::handshake;
     shake_hands();

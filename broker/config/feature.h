@@ -15,8 +15,8 @@ namespace lvt::broker {
 // A descriptor only passes these types of higher layers on.
 struct ApplicationOptions;
 struct ControlVerb;
-struct Endpoint;
 struct CtlVerb;
+struct Endpoint;
 struct KeyRule;
 struct NodeContext;
 class Service;

@@ -1,12 +1,21 @@
-#include "broker/amqp_client/link_login.h"
+#include "broker/amqp_client/handshake.h"
 
 #include "broker/core/api/direct_login.h"
+#include "protocol/amqp/frame.h"
 
 #include <fmt/format.h>
 
 namespace lvt::broker {
 
 namespace {
+
+constexpr std::uint16_t kDefaultHeartbeatSeconds = 10;
+
+/// Returns the lower of two limits, where 0 is no limit.
+template <class Number>
+Number lower_limit(Number left, Number right) {
+    return left == 0 || right == 0 ? std::max(left, right) : std::min(left, right);
+}
 
 amqp::Table link_client_properties(ByteView name) {
     amqp::Table capabilities;
@@ -43,6 +52,17 @@ amqp::ConnectionStartOk login_of(const LinkUri& uri, ByteView name) {
             fields.add_string("LOGIN", url.user).add_string("PASSWORD", url.password).bytes();
     }
     return login;
+}
+
+amqp::ConnectionTuneOk tuning_of(const LinkUri& uri, const amqp::ConnectionTune& offer) {
+    const AmqpUrl& url = uri.url;
+    const std::uint32_t frame_max =
+        lower_limit(lower_limit(offer.frame_max, url.frame_max), kClientFrameMax);
+    return {
+        lower_limit(offer.channel_max, url.channel_max),
+        std::max(frame_max, amqp::kFrameMaxLowest),
+        url.heartbeat.value_or(
+            uri.local ? 0 : lower_limit(offer.heartbeat, kDefaultHeartbeatSeconds))};
 }
 
 }  // namespace lvt::broker
