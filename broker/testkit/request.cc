@@ -8,34 +8,19 @@ namespace lvt::testkit {
 
 namespace json = boost::json;
 
-const json::value* Request::take(std::string_view key) {
+const json::value* Request::find(std::string_view key) {
     known_.push_back(key);
     const json::value* const value = object_.if_contains(key);
     return value && !value->is_null() ? value : nullptr;
 }
 
-std::optional<std::uint64_t> Request::number(std::string_view key, std::uint64_t max) {
-    const json::value* const value = take(key);
-    if (!value) return std::nullopt;
-    boost::system::error_code error;
-    const auto number = value->to_number<std::uint64_t>(error);
-    if (!error && number <= max) return number;
-    reject(fmt::format("'{}' must be a whole number from 0 to {}", key, max));
-    return std::nullopt;
-}
-
-std::optional<bool> Request::flag(std::string_view key) {
-    const json::value* const value = take(key);
-    if (value && value->is_bool()) return value->get_bool();
-    if (value) reject(fmt::format("'{}' must be true or false", key));
-    return std::nullopt;
-}
-
-std::optional<Bytes> Request::text(std::string_view key) {
-    const json::value* const value = take(key);
-    if (value && value->is_string()) return Bytes(value->get_string());
-    if (value) reject(fmt::format("'{}' must be a string", key));
-    return std::nullopt;
+void Request::on_wrong(std::string_view key, json::kind expected, std::uint64_t max) {
+    const std::string words =
+        expected == json::kind::uint64   ? fmt::format("a whole number from 0 to {}", max)
+        : expected == json::kind::bool_  ? "true or false"
+        : expected == json::kind::string ? "a string"
+                                         : fmt::format("an {}", json::to_string(expected).data());
+    reject(fmt::format("'{}' must be {}", key, words));
 }
 
 std::optional<Bytes> Request::word(std::string_view key, WordList valid) {
@@ -50,14 +35,8 @@ std::optional<Bytes> Request::word(std::string_view key, WordList valid) {
     return std::nullopt;
 }
 
-const json::object* Request::object(std::string_view key) {
-    const json::value* const value = take(key);
-    if (value && !value->is_object()) reject(fmt::format("'{}' must be an object", key));
-    return value ? value->if_object() : nullptr;
-}
-
 std::optional<json::array> Request::list(std::string_view key, json::kind kind) {
-    const json::value* const value = take(key);
+    const json::value* const value = find(key);
     if (!value) return std::nullopt;
     json::array values = value->is_array() ? value->get_array() : json::array(1, *value);
     const auto fits = [kind](const json::value& one) {

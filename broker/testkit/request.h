@@ -6,28 +6,18 @@
 #include "broker/testkit/words.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/clock.h"
+#include "protocol/base/json_reader.h"
 
-#include <boost/json/array.hpp>
-#include <boost/json/object.hpp>
-
-#include <cstdint>
-#include <optional>
-#include <string_view>
 #include <vector>
 
 namespace lvt::testkit {
 
-class Request {
+class Request final : public JsonReader {
 public:
     /// The object must outlive the request.
     explicit Request(const boost::json::object& object) : object_(object) {}
 
-    std::optional<std::uint64_t> number(std::string_view key, std::uint64_t max);
-    std::optional<bool> flag(std::string_view key);
-    std::optional<Bytes> text(std::string_view key);
     std::optional<Bytes> word(std::string_view key, WordList valid);
-    /// Returns null if the key is absent or its value is not an object.
-    const boost::json::object* object(std::string_view key);
     /// Reads one value of this kind, or a list of them. `int64` stands for all whole numbers.
     std::optional<boost::json::array> list(std::string_view key, boost::json::kind kind);
     Milliseconds timeout();
@@ -39,7 +29,8 @@ public:
     std::optional<Answer> finish();
 
 private:
-    const boost::json::value* take(std::string_view key);
+    const boost::json::value* find(std::string_view key) override;
+    void on_wrong(std::string_view key, boost::json::kind expected, std::uint64_t max) override;
 
     const boost::json::object& object_;
     std::vector<std::string_view> known_;

@@ -39,29 +39,17 @@ void ParameterReader::refuse_value(ByteView key, ByteView expected) {
                                       : text));
 }
 
-std::optional<Bytes> ParameterReader::text(ByteView key) {
-    const json::value* const value = find(key);
-    if (!value) return std::nullopt;
-    if (value->is_string() && value->get_string().size() <= 255) return Bytes(value->get_string());
-    refuse_value(key, "a string of at most 255 bytes");
-    return std::nullopt;
-}
-
-std::optional<std::uint64_t> ParameterReader::number(ByteView key, std::uint64_t max) {
-    const json::value* const value = find(key);
-    if (!value) return std::nullopt;
-    boost::system::error_code error;
-    const auto number = value->to_number<std::uint64_t>(error);
-    if (!error && number <= max) return number;
+void ParameterReader::on_wrong(ByteView key, json::kind expected, std::uint64_t max) {
+    if (expected == json::kind::bool_) return refuse_value(key, "a boolean");
+    if (expected == json::kind::string) return refuse_value(key, "a string of at most 255 bytes");
     refuse_value(
-        key, value->is_number() ? fmt::format("an integer from 0 to {}", max) : "a number");
-    return std::nullopt;
+        key, find(key)->is_number() ? fmt::format("an integer from 0 to {}", max) : "a number");
 }
 
-std::optional<bool> ParameterReader::flag(ByteView key) {
-    const json::value* const value = find(key);
-    if (value && value->is_bool()) return value->get_bool();
-    if (value) refuse_value(key, "a boolean");
+std::optional<Bytes> ParameterReader::text(ByteView key) {
+    std::optional<Bytes> value = JsonReader::text(key);
+    if (!value || value->size() <= 255) return value;
+    on_wrong(key, json::kind::string, 0);
     return std::nullopt;
 }
 

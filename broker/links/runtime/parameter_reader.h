@@ -3,8 +3,7 @@
 #pragma once
 
 #include "broker/links/transfer/transfer.h"
-
-#include <boost/json/value.hpp>
+#include "protocol/base/json_reader.h"
 
 #include <initializer_list>
 #include <set>
@@ -24,17 +23,17 @@ struct ParameterCheck {
 };
 
 /// A getter returns nothing, or its default, for a key that is missing or wrong.
-class ParameterReader {
+class ParameterReader final : private JsonReader {
 public:
     /// `value` must outlive the reader. `name` is the parameter's name.
     ParameterReader(const boost::json::value& value, Bytes name);
 
     /// Returns the value, and marks the key as known.
-    const boost::json::value* find(ByteView key);
+    const boost::json::value* find(ByteView key) override;
     /// Reads a string of at most 255 bytes.
     std::optional<Bytes> text(ByteView key);
-    std::optional<std::uint64_t> number(ByteView key, std::uint64_t max = 0xFFFFFFFF);
-    std::optional<bool> flag(ByteView key);
+    using JsonReader::flag;
+    using JsonReader::number;
     /// Returns the position of the value among `words`, or 0 if the key is missing.
     std::size_t choice(ByteView key, std::initializer_list<ByteView> words);
     amqp::Table table(ByteView key);
@@ -51,6 +50,8 @@ public:
     ParameterCheck finish();
 
 private:
+    void on_wrong(ByteView key, boost::json::kind expected, std::uint64_t max) override;
+
     const boost::json::object* object_;
     Bytes name_;
     std::set<Bytes, std::less<>> known_;

@@ -21,7 +21,7 @@ std::optional<std::int64_t> number_of(const json::value& value) {
 
 }  // namespace
 
-const json::value* Fields::find(ByteView name) const {
+const json::value* Fields::find(ByteView name) {
     // Requests have few fields, so a comparison of sizes beats the call into the library.
     for (const json::key_value_pair& field : object_)
         if (ByteView(field.key()) == name)
@@ -33,16 +33,8 @@ void Fields::note(ErrorCode code, std::string message) {
     if (!fault_) fault_ = ApiError{code, std::move(message)};
 }
 
-void Fields::note_type(ByteView name) {
+void Fields::on_wrong(ByteView name, json::kind /*expected*/, std::uint64_t /*max*/) {
     note(ErrorCode::malformed_request, fmt::format("{} is of a wrong type.", name));
-}
-
-Bytes Fields::text(ByteView name) {
-    const json::value* const value = find(name);
-    if (!value) return {};
-    if (const auto* const text = value->if_string()) return Bytes(*text);
-    note_type(name);
-    return {};
 }
 
 Bytes Fields::required_text(ByteView name) {
@@ -58,7 +50,7 @@ std::optional<std::int64_t> Fields::number(ByteView name) {
     const json::value* const value = find(name);
     if (!value) return std::nullopt;
     const auto number = number_of(*value);
-    if (!number) note_type(name);
+    if (!number) on_wrong(name, json::kind::int64, 0);
     return number;
 }
 
@@ -85,7 +77,7 @@ std::vector<Bytes> Fields::texts(ByteView name) {
         if (const auto* const text = value.if_string())
             out.emplace_back(*text);
         else
-            note_type(name);
+            on_wrong(name, json::kind::string, 0);
     }
     return out;
 }
@@ -98,7 +90,7 @@ Texts Fields::text_map(ByteView name) {
         if (const auto* const text = value.if_string())
             out[Bytes(key)] = Bytes(*text);
         else
-            note_type(name);
+            on_wrong(name, json::kind::string, 0);
     }
     // Tags and attributes are stored as JSON, and a form can carry any bytes.
     for (const auto& [key, value] : out) {
@@ -106,18 +98,6 @@ Texts Fields::text_map(ByteView name) {
         note(ErrorCode::invalid_parameter_value, fmt::format("{} must be valid UTF-8.", name));
     }
     return out;
-}
-
-const json::array* Fields::array(ByteView name) {
-    const json::value* const value = find(name);
-    if (value && !value->is_array()) note_type(name);
-    return value ? value->if_array() : nullptr;
-}
-
-const json::object* Fields::object(ByteView name) {
-    const json::value* const value = find(name);
-    if (value && !value->is_object()) note_type(name);
-    return value ? value->if_object() : nullptr;
 }
 
 }  // namespace lvt::sqs

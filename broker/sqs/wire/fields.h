@@ -3,12 +3,11 @@
 #pragma once
 
 #include "broker/sqs/wire/action.h"
-
-#include <boost/json/object.hpp>
+#include "protocol/base/json_reader.h"
 
 namespace lvt::sqs {
 
-class Fields {
+class Fields final : private JsonReader {
 public:
     /// `object` must outlive this reader.
     explicit Fields(const boost::json::object& object) : object_(object) {}
@@ -16,8 +15,8 @@ public:
     // A field of the wrong type is recorded in fault(), and read as if it were absent.
 
     /// Returns an empty string if the field is absent.
-    Bytes text(ByteView name);
-    bool has(ByteView name) const { return find(name) != nullptr; }
+    Bytes text(ByteView name) { return JsonReader::text(name).value_or(Bytes()); }
+    bool has(ByteView name) { return find(name) != nullptr; }
     /// Records missing_parameter if the field is absent or empty.
     Bytes required_text(ByteView name);
     std::optional<std::int64_t> number(ByteView name);
@@ -25,17 +24,16 @@ public:
     std::optional<std::int64_t> number(ByteView name, std::int64_t from, std::int64_t to);
     std::vector<Bytes> texts(ByteView name);
     Texts text_map(ByteView name);
-    /// These return null if the field is absent.
-    const boost::json::array* array(ByteView name);
-    const boost::json::object* object(ByteView name);
+    using JsonReader::array;
+    using JsonReader::object;
 
     /// Returns the first error that was recorded.
     const std::optional<ApiError>& fault() const { return fault_; }
     void note(ErrorCode code, std::string message);
 
 private:
-    const boost::json::value* find(ByteView name) const;
-    void note_type(ByteView name);
+    const boost::json::value* find(ByteView name) override;
+    void on_wrong(ByteView name, boost::json::kind expected, std::uint64_t max) override;
 
     const boost::json::object& object_;
     std::optional<ApiError> fault_;
