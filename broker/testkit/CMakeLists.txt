@@ -8,9 +8,9 @@ leveret_library(leveret_testkit COLD CORE_HEADERS
         client.cc
         event.cc
         event_filter.cc
-        fault_injector.cc
-        fault_injector_triggers.cc
-        fault_rules.cc
+        faults/fault_injector.cc
+        faults/fault_injector_triggers.cc
+        faults/fault_rules.cc
         feature_gate.cc
         kit.cc
         node_probe.cc
@@ -23,6 +23,6 @@ leveret_library(leveret_testkit COLD CORE_HEADERS
         recorder_effects.cc
         request.cc
         settle.cc
-        sqs_faults.cc
+        faults/sqs_faults.cc
         words.cc
     LIBRARIES leveret_management leveret_sqs leveret_net leveret_session)

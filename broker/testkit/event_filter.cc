@@ -2,7 +2,7 @@
 
 #include "broker/config/feature.h"
 #include "broker/management/json/message_json.h"
-#include "broker/testkit/fault_rules.h"
+#include "broker/testkit/faults/fault_rules.h"
 #include "protocol/amqp/properties.h"
 
 #include <boost/json/parse.hpp>

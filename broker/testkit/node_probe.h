@@ -2,9 +2,9 @@
 #pragma once
 
 #include "broker/core/api/pending_work.h"
-#include "broker/testkit/fault_injector.h"
+#include "broker/testkit/faults/fault_injector.h"
+#include "broker/testkit/faults/sqs_faults.h"
 #include "broker/testkit/recorder.h"
-#include "broker/testkit/sqs_faults.h"
 
 #include <functional>
 #include <memory>

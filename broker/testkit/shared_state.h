@@ -1,7 +1,7 @@
 // SharedState: what the nodes of a kit share.
 #pragma once
 
-#include "broker/testkit/fault_rules.h"
+#include "broker/testkit/faults/fault_rules.h"
 #include "broker/testkit/feature_gate.h"
 #include "broker/testkit/kit_clock.h"
 #include "broker/testkit/kit_options.h"

@@ -2,7 +2,7 @@
 #include "broker/app/embedding.h"
 #include "broker/app/test_broker/api_relay.h"
 #include "broker/app/test_broker/test_server.h"
-#include "broker/testkit/fault_rules.h"
+#include "broker/testkit/faults/fault_rules.h"
 #include "leveret/client.h"
 #include "leveret/testing.h"
 #include "protocol/base/base64.h"

@@ -1,4 +1,4 @@
-#include "broker/testkit/fault_injector.h"
+#include "broker/testkit/faults/fault_injector.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "broker/testkit/fault_rules.h"
+#include "broker/testkit/faults/fault_rules.h"
 
 #include "broker/testkit/event.h"
 #include "broker/testkit/request.h"

@@ -4,7 +4,7 @@
 #include "broker/core/topology/virtual_host.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/views/route_preview.h"
-#include "broker/testkit/fault_injector.h"
+#include "broker/testkit/faults/fault_injector.h"
 
 namespace lvt::testkit {
 

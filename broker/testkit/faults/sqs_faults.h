@@ -2,7 +2,7 @@
 #pragma once
 
 #include "broker/sqs/request_tap.h"
-#include "broker/testkit/fault_rules.h"
+#include "broker/testkit/faults/fault_rules.h"
 #include "broker/testkit/recorder.h"
 
 #include <optional>

@@ -7,7 +7,7 @@
 
 #include "broker/net/lanes/lane.h"
 #include "broker/net/lanes/turn_tap.h"
-#include "broker/testkit/fault_rules.h"
+#include "broker/testkit/faults/fault_rules.h"
 #include "broker/testkit/recorder.h"
 
 #include <functional>

@@ -1,4 +1,4 @@
-#include "broker/testkit/sqs_faults.h"
+#include "broker/testkit/faults/sqs_faults.h"
 
 #include "broker/management/json/json_values.h"
 #include "broker/sqs/endpoint.h"
