@@ -11,7 +11,7 @@ import released_contents
 from cluster_nodes import Cluster, OperateCase, await_true, connect, hang_up
 from leveret_broker import needs_own_broker
 from stream_clients import TRACKED, Reader, append, declare
-from test_sqs import client_of
+from sqs_client import client_of
 
 
 @needs_own_broker

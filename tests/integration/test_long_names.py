@@ -12,7 +12,7 @@ from pathlib import Path
 import pika
 
 import released
-import test_sqs
+import sqs_client
 from cluster_nodes import Cluster, await_true
 from leveret_broker import LEVERET, Broker, needs_own_broker
 from management_api import ManagementCase
@@ -129,7 +129,7 @@ class Refused(ManagementCase):
 
     def test_an_sqs_delay_in_a_queue_with_the_longest_name(self):
         self.done(201, "PUT", f"/queues/%2F/{LONGEST}", {"durable": True})
-        sqs = test_sqs.client_of(self.broker)
+        sqs = sqs_client.client_of(self.broker)
         with self.assertRaises(sqs.exceptions.ClientError):
             sqs.send_message(QueueUrl=f"http://127.0.0.1/0/{LONGEST}", MessageBody="m",
                              DelaySeconds=1)

@@ -7,7 +7,7 @@ from pathlib import Path
 import leveret_broker
 from leveret_broker import needs_own_broker
 from raw_amqp import RawConnection, entry, frame, method, publish_bytes, short_string, table
-from test_ctl import CtlCase as _CtlCase
+from ctl_case import CtlCase
 
 BLOCKED, UNBLOCKED, NACK, ACK = (10, 60), (10, 61), (60, 120), (60, 80)
 
@@ -23,7 +23,7 @@ def ids(got):
 
 
 @needs_own_broker
-class Blocked(_CtlCase):
+class Blocked(CtlCase):
     settings = ("publisher_nack_timeout=200",)
 
     def test_a_publisher_is_told_named_and_nacked(self):
@@ -54,7 +54,7 @@ class Blocked(_CtlCase):
 
 
 @needs_own_broker
-class Backlog(_CtlCase):
+class Backlog(CtlCase):
     """With 192 MiB little of a backlog stays in memory."""
 
     settings = ("total_memory_available_override_value=192MiB",)
@@ -111,7 +111,7 @@ class Backlog(_CtlCase):
 
 
 @needs_own_broker
-class HalfBodies(_CtlCase):
+class HalfBodies(CtlCase):
     settings = ("total_memory_available_override_value=64MiB",)
 
     def test_bodies_that_do_not_get_whole_do_not_fill_memory(self):

@@ -1,7 +1,7 @@
 """The web page's tools for messages, as somebody uses them who is on call."""
 
 import leveret_broker
-from test_web_page import HOSTILE, PageCase
+from page_case import HOSTILE, PageCase
 
 # The page cuts bodies at 2,000 bytes: in the middle of a letter here.
 LONG = "x" + "é" * 4000 + " the end"

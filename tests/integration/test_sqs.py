@@ -28,19 +28,7 @@ import pika
 import manual_blocks
 from cluster_nodes import OperateCase
 from leveret_broker import ROOT, BrokerCase, needs_own_broker, spawn
-
-
-def client_of(broker):
-    return boto3.client(
-        "sqs",
-        endpoint_url=f"http://127.0.0.1:{broker.ports['sqs']}",
-        region_name="eu-west-1",
-        aws_access_key_id="any",
-        aws_secret_access_key="key",
-        config=botocore.config.Config(
-            retries={"max_attempts": 0}, read_timeout=60
-        ),
-    )
+from sqs_client import client_of
 
 
 def shown_json(word, page="docs/sqs.md"):
