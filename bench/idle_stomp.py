@@ -9,7 +9,7 @@ import resource
 import sys
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests/integration"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests/integration/helpers"))
 
 # These imports need the path above.
 from leveret_broker import Broker  # noqa: E402

@@ -13,7 +13,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests/integration"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests/integration/helpers"))
 from leveret_broker import LEVERET, Broker  # noqa: E402
 from raw_amqp import FRAME_BODY, RawConnection, method, publish_bytes  # noqa: E402
 

@@ -5,7 +5,7 @@ import sys
 import time
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests/integration"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "tests/integration/helpers"))
 
 from raw_amqp import RawConnection, publish_bytes  # noqa: E402
 

@@ -26,7 +26,7 @@ import time
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
-sys.path.insert(0, str(ROOT / "tests/integration"))
+sys.path.insert(0, str(ROOT / "tests/integration/helpers"))
 MIB = 1 << 20
 CAPABILITIES = ["connection.blocked", "consumer_cancel_notify"]
 

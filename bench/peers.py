@@ -9,7 +9,7 @@ import sys
 import tempfile
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests/integration"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests/integration/helpers"))
 import certificates  # noqa: E402
 
 START_TIMEOUT_S = 60

@@ -32,7 +32,7 @@ from pathlib import Path
 from typing import Any, Callable
 
 ROOT = Path(__file__).resolve().parents[1]
-sys.path.insert(0, str(ROOT / "tests/integration"))
+sys.path.insert(0, str(ROOT / "tests/integration/helpers"))
 CASES = ("send", "work", "flight", "polls")
 HANDLE = re.compile(rb'"ReceiptHandle":"([0-9a-f]+)"')
 

@@ -23,7 +23,7 @@ TICK_S = 0.25
 TRAFFIC = {
     "orders": (240, 280), "emails": (90, 100), "thumbnails": (60, 62), "invoices": (4, 0)}
 
-sys.path.insert(0, str(ROOT / "tests/integration"))
+sys.path.insert(0, str(ROOT / "tests/integration/helpers"))
 # These modules have no type annotations.
 brokers: Any = importlib.import_module("leveret_broker")
 browsers: Any = importlib.import_module("browser")

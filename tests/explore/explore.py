@@ -15,7 +15,7 @@ import tempfile
 import time
 from pathlib import Path
 
-sys.path.insert(1, str(Path(__file__).resolve().parents[1] / "integration"))
+sys.path.insert(1, str(Path(__file__).resolve().parents[1] / "integration/helpers"))
 
 # These imports need the path above.
 import alarms  # noqa: E402

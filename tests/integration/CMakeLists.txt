@@ -1,7 +1,19 @@
 # Real clients against the real binary. Every case of every test_*.py is a test, with brokers of its
 # own.
-file(GLOB files RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS test_*.py)
+file(GLOB files RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} CONFIGURE_DEPENDS */test_*.py)
 leveret_list_python_cases(cases ${files})
+
+# The folder of a file is its label. Names of files are unique, so that a case needs no folder in its
+# name.
+set(here ${CMAKE_CURRENT_SOURCE_DIR})
+foreach(file IN LISTS files)
+    cmake_path(GET file STEM stem)
+    cmake_path(GET file PARENT_PATH folder)
+    if(DEFINED folder_of_${stem})
+        message(FATAL_ERROR "${stem}.py is in ${folder} and in ${folder_of_${stem}}")
+    endif()
+    set(folder_of_${stem} ${folder})
+endforeach()
 
 # `./dev test` runs these. Together they cross each boundary of the process once.
 set(quick
@@ -45,22 +57,6 @@ set(quick
 # These cases run a second time as `lanes.CASE`: behaviour must not depend on io_threads.
 set(with_lanes "^test_(scale|kombu|pika|tls)[.]|test_a_killed_node_costs_no_message_nor_the_queue$")
 
-# A case belongs to each area whose pattern matches the name of its file, or else to `other`.
-set(areas amqp cluster config ctl docs kit management metrics net sqs storage web)
-set(amqp_files "amqp|celery|deduplication|federation|kombu|overrun|pika|scale|streams")
-set(cluster_files
-    "cluster|discover|failover|formation|link_tls|member|operate|released|remote|replica|topology")
-set(config_files "clock|deployment|doctor|image|memory|process_limits|standalone|start|stop")
-set(ctl_files "backup|ctl|drain|operate|queue_tools")
-set(docs_files "docs|manual")
-set(kit_files "kit|test_broker")
-set(management_files "definitions|http|link_api|long_names|management|queue_messages")
-set(metrics_files "prometheus")
-set(net_files "access|connection|doors|oauth2|logins|mqtt|stomp|tls")
-set(sqs_files "sqs")
-set(storage_files "backup|crash|damage|data_directory|disk|released|restore")
-set(web_files "web_page")
-
 # Starting an interpreter costs as much as a short case. So `./dev test-rest` runs the cases of these
 # files as `batch.CLASS.N`, several of a class at a time, and omits the single tests, which have the
 # label `batched`. The other files have cases that take long, or that may be skipped.
@@ -75,16 +71,8 @@ set(unknown ${quick})
 # integration_case(PREFIX CASE [VARIABLE=VALUE...])
 function(integration_case prefix case)
     set(name ${prefix}${case})
-    set(labels integration)
     string(REGEX MATCH "^[^.]+" file ${case})
-    foreach(area IN LISTS areas)
-        if(file MATCHES "${${area}_files}")
-            list(APPEND labels ${area})
-        endif()
-    endforeach()
-    if(labels STREQUAL integration)
-        list(APPEND labels other)
-    endif()
+    set(labels integration ${folder_of_${file}})
     if(name IN_LIST quick)
         list(APPEND labels quick)
         list(REMOVE_ITEM unknown ${name})
@@ -96,7 +84,7 @@ function(integration_case prefix case)
     leveret_python_test(integration.${name} ${case}
         LABELS ${labels}
         TARGETS leveret
-        ENVIRONMENT ${environment} ${ARGN})
+        ENVIRONMENT ${environment} PYTHONPATH=${here}/helpers:${here}/${folder_of_${file}} ${ARGN})
 endfunction()
 
 # integration_cases(PREFIX PATTERN [VARIABLE=VALUE...]): registers the matching cases and their
@@ -110,6 +98,7 @@ function(integration_cases prefix pattern)
     list(TRANSFORM batched REPLACE "[.][^.]+$" "" OUTPUT_VARIABLE classes)
     list(REMOVE_DUPLICATES classes)
     foreach(class IN LISTS classes)
+        string(REGEX MATCH "^[^.]+" file ${class})
         set(members ${batched})
         list(FILTER members INCLUDE REGEX "^${class}[.]")
         list(LENGTH members count)
@@ -119,7 +108,7 @@ function(integration_cases prefix pattern)
             leveret_python_test(batch.${prefix}${class}.${first} "${batch}"
                 LABELS batch
                 TARGETS leveret
-                ENVIRONMENT ${environment} ${ARGN})
+                ENVIRONMENT ${environment} PYTHONPATH=${here}/helpers:${here}/${folder_of_${file}} ${ARGN})
         endforeach()
     endforeach()
 endfunction()
@@ -132,7 +121,7 @@ endif()
 
 # This is one short round; ./dev soak cluster plays many.
 leveret_command_test(integration.cluster_chaos
-    COMMAND /usr/bin/python3 -W ignore cluster_chaos.py --minutes 0 --misfortunes 5 --seed 6
+    COMMAND ./run cluster/cluster_chaos.py --minutes 0 --misfortunes 5 --seed 6
     LABELS cluster integration
     TARGETS leveret
     ENVIRONMENT ${environment})

@@ -138,7 +138,7 @@ function(leveret_list_python_cases out)
     list(TRANSFORM ARGN PREPEND ${CMAKE_CURRENT_SOURCE_DIR}/ OUTPUT_VARIABLE paths)
     set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${paths})
     execute_process(
-        COMMAND /usr/bin/python3 ${PROJECT_SOURCE_DIR}/tests/integration/list_cases.py ${paths}
+        COMMAND /usr/bin/python3 ${PROJECT_SOURCE_DIR}/tests/integration/helpers/list_cases.py ${paths}
         OUTPUT_VARIABLE cases OUTPUT_STRIP_TRAILING_WHITESPACE COMMAND_ERROR_IS_FATAL ANY)
     string(REPLACE "\n" ";" cases "${cases}")
     set(${out} ${cases} PARENT_SCOPE)

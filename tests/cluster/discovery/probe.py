@@ -14,7 +14,7 @@ import time
 import unittest
 from pathlib import Path
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "integration"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "integration/helpers"))
 
 PROBE = os.environ.get("DISCOVERY_PROBE", "build/release/bin/discovery_probe")
 WATCHDOG_S = 500

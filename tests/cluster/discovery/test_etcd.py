@@ -13,7 +13,7 @@ import urllib.request
 from faults import FaultyServer, OUTCOMES
 from probe import Case, free_port, until
 
-from certificates import Authority  # tests/integration, found by probe
+from certificates import Authority  # tests/integration/helpers, found by probe
 
 
 @unittest.skipUnless(shutil.which("etcd"), "Debian's etcd-server is not installed")

@@ -10,7 +10,7 @@ from faults import FaultyServer, OUTCOMES
 from kubernetes_double import Kubernetes
 from probe import Case
 
-from certificates import Authority  # tests/integration, found by probe
+from certificates import Authority  # tests/integration/helpers, found by probe
 
 
 class TestOrdinals(Case):

@@ -17,7 +17,7 @@ from probe import Case, until
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "conformance"))
 import brokers  # noqa: E402
 import references  # noqa: E402
-from certificates import Authority  # noqa: E402, tests/integration, found by probe
+from certificates import Authority  # noqa: E402, tests/integration/helpers, found by probe
 
 
 class Proxy:

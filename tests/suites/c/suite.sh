@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# rabbitmq-c 0.11.0: test_basic is the test that talks to a broker; its tools are in tests/integration/test_amqp_tools.py.
+# rabbitmq-c 0.11.0: test_basic is the test that talks to a broker; its tools are in tests/integration/amqp/test_amqp_tools.py.
 set -euo pipefail
 source "$SUITES_DIR/lib.sh"
 src=$SUITE_WORK/src/librabbitmq

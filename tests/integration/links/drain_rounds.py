@@ -21,7 +21,7 @@ from pathlib import Path
 import leveret_broker
 from raw_amqp import FRAME_METHOD, RawConnection, publish_bytes
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "conformance"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "conformance"))
 import brokers  # noqa: E402
 import references  # noqa: E402
 

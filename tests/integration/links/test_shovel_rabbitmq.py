@@ -14,7 +14,7 @@ import pika
 import leveret_broker
 from shovel_case import ShovelCase, bodies, numbered, publish, receive
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "conformance"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "conformance"))
 import brokers  # noqa: E402
 
 SCRIPTS = os.environ.get("RABBITMQ_BIN")

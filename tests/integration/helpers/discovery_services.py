@@ -11,7 +11,7 @@ from pathlib import Path
 
 import leveret_broker
 
-sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "cluster" / "discovery"))
+sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "cluster" / "discovery"))
 from aws_double import Aws  # noqa: E402
 from consul_double import Consul  # noqa: E402
 from faults import FaultyNames, FaultyServer, NAME_OUTCOMES, OUTCOMES  # noqa: E402

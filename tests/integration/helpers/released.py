@@ -1,6 +1,6 @@
 """The released versions of tests/released: data directories and binaries.
 
-    LEVERET=BINARY /usr/bin/python3 tests/integration/released.py NAME
+    LEVERET=BINARY tests/integration/run helpers/released.py NAME
 
 records this binary as the released version NAME.
 """

@@ -1,7 +1,7 @@
 """The decisions of a broker about OAuth 2 tokens. oauth_decisions.json has those of RabbitMQ
 4.2.5, with which test_oauth2.py compares Leveret's. This script records them again:
 
-    /usr/bin/python3 -B tests/integration/oauth_decisions.py
+    tests/integration/run helpers/oauth_decisions.py
 """
 
 import hashlib
@@ -208,7 +208,7 @@ def decisions(port, http_port, tokens, renewals):
 
 
 def of_rabbitmq():
-    sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "conformance"))
+    sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "conformance"))
     from brokers import RabbitMq
     from references import NEW
     with tempfile.TemporaryDirectory() as directory:

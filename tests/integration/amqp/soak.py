@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Minutes of churn against one durable broker; fails when its memory, threads, descriptors or files grow.
 
-    LEVERET=build/release/bin/leveret /usr/bin/python3 tests/integration/soak.py [--minutes 10]
+    tests/integration/run amqp/soak.py [--minutes 10]
 
 Every round makes and drops connections, channels, queues, bindings and consumers, publishes with and without
 confirms, acks, rejects, leaves messages behind for the next round, and breaks connections off.

@@ -11,7 +11,7 @@ from pika.exceptions import ChannelClosedByBroker, ConnectionClosedByBroker
 from leveret_broker import LEVERET, needs_own_broker
 from management_api import ManagementCase
 
-EXPORT = Path(__file__).resolve().parents[1] / "conformance/recorded/4.2/definitions.json"
+EXPORT = Path(__file__).resolve().parents[2] / "conformance/recorded/4.2/definitions.json"
 
 
 class Anonymous(pika.credentials.ExternalCredentials):

@@ -21,7 +21,7 @@ from leveret_broker import LEVERET, ROOT, needs_own_broker
 from manual_blocks import Reader, blocks
 
 DOCS = ROOT / "docs"
-WRITE = "tests/integration/manual_reference.py --write makes it anew"
+WRITE = "tests/integration/docs/manual_reference.py --write makes it anew"
 
 
 def in_backticks(*pages):

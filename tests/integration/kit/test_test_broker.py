@@ -111,7 +111,7 @@ class Guards(KitCase):
             self.assertIn(done.returncode, (64, 78), words)
         makers = subprocess.run(
             ["grep", "-rlE", r"TestServer::start\(|options\.kit = ", "."], text=True, check=True,
-            cwd=Path(__file__).resolve().parents[2] / "broker", stdout=subprocess.PIPE).stdout
+            cwd=Path(__file__).resolve().parents[3] / "broker", stdout=subprocess.PIPE).stdout
         self.assertEqual({"test_broker.cc", "test_command.cc", "test_nodes.cc", "test_server.cc"},
                          {Path(one).name for one in makers.split()})
 

@@ -884,6 +884,7 @@ class Kombu(SqsCase):
                 "--without-gossip",
                 "--without-mingle",
             ],
+            cwd=ROOT / "tests/integration/sqs",
             env=env,
             stdout=subprocess.PIPE,
             stderr=subprocess.STDOUT,
@@ -892,7 +893,7 @@ class Kombu(SqsCase):
         self.addCleanup(worker.stdout.close)
         self.addCleanup(worker.wait)
         self.addCleanup(worker.terminate)
-        caller = spawn([sys.executable, "-B", "sqs_celery_app.py"], env=env)
+        caller = spawn([sys.executable, "-B", ROOT / "tests/integration/sqs/sqs_celery_app.py"], env=env)
         self.assertEqual(0, caller.wait())
         said = []
         for line in worker.stdout:

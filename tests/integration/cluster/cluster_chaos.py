@@ -2,7 +2,7 @@
 """A cluster of three whose nodes are killed, stopped and cut off, and lose their power or their disk, while clients use it. It fails when
 anything that a client was told turns out false.
 
-    LEVERET=build/release/bin/leveret /usr/bin/python3 tests/integration/cluster_chaos.py [--minutes 10] [--seed N]
+    tests/integration/run cluster/cluster_chaos.py [--minutes 10] [--seed N]
 
 A round is a cluster of its own: its misfortunes and its clients' choices come from the round's seed, which is printed (their moments do not). In the end everything heals,
 every node must list the same, and every queue must work. Nodes are in network namespaces where these can be made; without them nothing is cut.

@@ -28,7 +28,7 @@ class CeleryCase(BrokerCase):
         worker = leveret_broker.spawn(
             [sys.executable, "-B", "-m", "celery", "-A", "celery_app", "worker", "-c", "2",
              "--loglevel", "INFO", *options],
-            cwd=leveret_broker.ROOT / "tests/integration", stdout=log, stderr=log,
+            cwd=leveret_broker.ROOT / "tests/integration/helpers", stdout=log, stderr=log,
             start_new_session=True)
         self.addCleanup(self.kill_worker, worker)
         return worker

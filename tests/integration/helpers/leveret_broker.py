@@ -22,7 +22,7 @@ import urllib.parse
 import uuid
 from pathlib import Path
 
-ROOT = Path(__file__).resolve().parents[2]
+ROOT = Path(__file__).resolve().parents[3]
 LEVERET = os.environ.get("LEVERET", str(ROOT / "build/release/bin/leveret"))
 FOREIGN_URL = os.environ.get("LEVERET_URL")
 

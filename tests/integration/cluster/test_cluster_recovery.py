@@ -15,7 +15,7 @@ import leveret_broker
 from cluster_nodes import Cluster, Node, OperateCase, await_true, connect, hang_up
 from leveret_broker import needs_own_broker
 
-MANUAL = Path(__file__).resolve().parents[2] / "docs" / "cluster-recovery.md"
+MANUAL = Path(__file__).resolve().parents[3] / "docs" / "cluster-recovery.md"
 LEADERS = "quorum-queues-without-elected-leaders"
 BODIES = [str(number).encode() for number in range(20)]
 

@@ -16,7 +16,7 @@ from cluster_chaos import NODES, QUEUES, Round, until
 from cluster_nodes import GIVE_UP_S, Cluster, OperateCase, PortHolder, await_true, connect, hang_up
 from leveret_broker import needs_own_broker
 
-HERE = leveret_broker.ROOT / "tests" / "integration"
+HELPERS = leveret_broker.ROOT / "tests/integration/helpers"
 
 
 @needs_own_broker
@@ -47,7 +47,7 @@ class NodeLossTest(OperateCase):
     def spawn(self, *arguments, **options):
         with open(self.log, "ab") as log:
             process = leveret_broker.spawn(
-                [sys.executable, "-B", *arguments], cwd=HERE, start_new_session=True,
+                [sys.executable, "-B", *arguments], cwd=HELPERS, start_new_session=True,
                 **{"stdout": log, "stderr": log, **options})
         self.addCleanup(self.kill_group, process)
         return process
@@ -110,7 +110,8 @@ class NodeLossTest(OperateCase):
 
     def test_oslo_messaging(self):
         hosts = ",".join(f"guest:guest@127.0.0.1:{port.number}" for port in self.ports)
-        service = self.spawn("oslo_rpc_app.py", f"rabbit://{hosts}/", text=True,
+        service = self.spawn(HELPERS.parent / "cluster/oslo_rpc_app.py",
+                             f"rabbit://{hosts}/", text=True,
                              stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 
         def check(number):

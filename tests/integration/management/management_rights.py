@@ -1,6 +1,6 @@
 """Every operation of the HTTP API, asked by users of every tag.
 
-    /usr/bin/python3 -B tests/integration/management_rights.py http://127.0.0.1:15672 5672
+    tests/integration/run management/management_rights.py http://127.0.0.1:15672 5672
 
 asks a fresh RabbitMQ 3.10 and writes what it answers to management_rights.json, which test_management_rights.py holds Leveret to.
 """
