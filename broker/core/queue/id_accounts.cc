@@ -7,8 +7,8 @@ std::optional<storage::QueueUid> IdAccounts::largest_led_cache() const {
 }
 
 bool IdAccounts::leads_largest_cache() const {
-    return !led_.empty() &&
-           (replicated_.empty() || replicated_.rbegin()->first <= led_.rbegin()->first);
+    const std::uint64_t other = replicated_.empty() ? 0 : replicated_.rbegin()->first;
+    return !led_.empty() && led_.rbegin()->first >= other - other / 8;
 }
 
 void IdAccounts::change(storage::QueueUid queue, const IdCounts& before, const IdCounts& after) {

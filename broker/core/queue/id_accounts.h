@@ -34,7 +34,8 @@ public:
     std::uint64_t replica_bytes() const { return of_replicas_ * kBytesPerId; }
     /// Returns the queue with the largest cache of those that this node leads.
     std::optional<storage::QueueUid> largest_led_cache() const;
-    /// Returns true if this node leads a queue with a cache, and no replica has a larger one.
+    /// Returns true if this node leads the largest cache, or one within an eighth of it. Without
+    /// that margin, the leaders of equal caches would take turns, and evict one ID per commit.
     bool leads_largest_cache() const;
 
 private:

@@ -165,6 +165,20 @@ TEST_P(ReplicatedIdMemoryTest, TheLargestCacheShrinksWhenTheIdsOfAllLeadersExcee
     }
 }
 
+TEST_P(ReplicatedIdMemoryTest, EqualCachesOfDifferentLeadersShrinkTogether) {
+    const IdList names{"busy", "q", "other"};
+    for (std::size_t node = 0; node < 3; ++node)
+        declare(nodes.client(node), names[node], caching());
+    for (std::size_t node = 0; node < 3; ++node) publish_slowly(node, names[node], 500);
+    nodes.advance(Milliseconds{3000});
+    std::size_t total = 0;
+    for (const Bytes& name : names) {
+        EXPECT_GE(recorded_at(0, name), 250u);
+        total += recorded_at(0, name);
+    }
+    EXPECT_LE(total, 1024u);
+}
+
 TEST_P(ReplicatedIdMemoryTest, TheIdsOfReplicasCauseNoNack) {
     const IdList names{"a", "b", "c"};
     for (std::size_t node = 0; node < 3; ++node) {
