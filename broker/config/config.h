@@ -184,6 +184,8 @@ struct Config {
     /// Empty: in memory, nothing is written.
     std::filesystem::path data_dir;
     std::string node_name;  // "rabbit@HOST" unless told
+    /// A broker without data takes over the shovel queues of the one that had this identity.
+    std::string shovel_identity;
     /// The executable writes its process's number there; empty: nowhere.
     std::filesystem::path pid_file;
     std::vector<ListenAddress> listeners;

@@ -4,6 +4,7 @@
 #include "broker/ctl/control_socket.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
+#include "broker/links/boot_id.h"
 #include "broker/links/drain/queue_move.h"
 
 #include <fmt/format.h>
@@ -13,7 +14,6 @@
 #include <algorithm>
 #include <atomic>
 #include <csignal>
-#include <fstream>
 #include <iterator>
 
 namespace lvt::broker {
@@ -123,13 +123,6 @@ boost::system::result<std::vector<QueueHere>, ControlFailure> queues_here(
         if (pattern.find_in(name).value_or(false)) out.push_back({name, fault_of_queue(columns)});
     }
     return out;
-}
-
-Bytes boot_id() {
-    std::ifstream file("/proc/sys/kernel/random/boot_id");
-    Bytes id;
-    std::getline(file, id);
-    return id;
 }
 
 /// Each old broker has its own file, because a message from another one is not a duplicate.

@@ -1,6 +1,7 @@
 // LinkService runs a node's shovels and federation links.
 #include "broker/app/services/features.h"
 #include "broker/control/link_control.h"
+#include "broker/links/boot_id.h"
 #include "broker/links/link_kinds.h"
 #include "broker/links/runtime/link_supervisor.h"
 #include "broker/management/json/global_parameters.h"
@@ -17,6 +18,27 @@
 namespace lvt::broker {
 
 namespace {
+
+/// A broker takes over the shovel queues of an earlier one with the same identity, so the result must
+/// stay the same in later versions. Names alone prove nothing, because a fleet may share them.
+Bytes shovel_identity(const Config& config) {
+    if (!config.shovel_identity.empty()) return config.shovel_identity;
+    const Bytes machine = boot_id();
+    if (machine.empty()) return {};
+    Bytes identity = machine + '\n' + config.node_name + '\n';
+    // The default name of a cluster may be the host name, which changes with each container.
+    const auto is_cluster_name = [](const Setting& one) {
+        return one.key == "cluster_name" && one.source != "default";
+    };
+    if (std::ranges::any_of(config.settings, is_cluster_name))
+        identity += config.server.cluster_name;
+    std::error_code error;
+    if (!config.data_dir.empty())
+        return identity + '\n' + std::filesystem::absolute(config.data_dir, error).string();
+    for (const ListenAddress& one : config.listeners)
+        identity += fmt::format("\n{}:{}", one.host, one.port);
+    return identity;
+}
 
 LinkMembers link_members(const ClusterStatus& status, cluster::NodeId self, bool serving) {
     LinkMembers out;
@@ -68,7 +90,7 @@ public:
                  core.features(),
                  core.loopback_users(),
                  watermark(),
-                 identity()});
+                 identity_});
         };
         parts.is_serving = [this] { return node_.clients.is_accepting(); };
         parts.serve = [this](OwnedFd socket, bool trusted) {
@@ -91,35 +113,6 @@ public:
     void on_change() override { links_->check(); }
 
 private:
-    /// The names of shovels' queues derive from this, so it must stay the same in later versions.
-    /// It uses no definitions, because several brokers may import the same ones.
-    Bytes identity() const {
-        const Config& config = node_.config;
-        const auto is_configured = [&config](std::string_view key) {
-            return std::ranges::any_of(config.settings, [key](const Setting& one) {
-                return one.key == key && one.source != "default";
-            });
-        };
-        const Bytes cluster = is_configured("cluster_name") ? config.server.cluster_name : "";
-        Bytes name = config.node_name;
-        if (node_.member) {
-            const ClusterStatus status = node_.member->server().status();
-            for (const ClusterStatus::Node& one : status.nodes)
-                if (!one.name.empty()) name = std::min(name, one.name);
-            return cluster + '\n' + name;
-        }
-        name = cluster + '\n' + name;
-        if (!cluster.empty() && is_configured("node_name")) return name;
-        // The brokers of one host have the same default name.
-        if (!config.data_dir.empty()) {
-            std::error_code error;
-            return name + '\n' + std::filesystem::absolute(config.data_dir, error).string();
-        }
-        for (const ListenAddress& one : config.listeners)
-            name += fmt::format("\n{}:{}", one.host, one.port);
-        return name;
-    }
-
     void join(ClusterMember& member, LinkSupervisor::Parts& parts) {
         parts.members = [this, &server = member.server()] {
             return link_members(server.status(), server.node().id, node_.clients.is_accepting());
@@ -152,6 +145,7 @@ private:
     }
 
     NodeContext& node_;
+    const Bytes identity_ = shovel_identity(node_.config);
     std::unique_ptr<LinkSupervisor> links_;
     std::uint16_t last_port_ = 0;
 };

@@ -73,6 +73,7 @@ const KeyRule kCompatibilityKeyRules[] = {
     {"shovel.topology.predeclared",
      "false",
      TAKE(parse_boolean(value, d.config.features.shovels_predeclared))},
+    {"shovel.identity", nullptr, TAKE(take_text(value, kNameMax, d.config.shovel_identity))},
     {"links.limit_to_author",
      "false",
      TAKE(parse_boolean(value, d.config.features.links_limited_to_author))},

@@ -94,6 +94,7 @@ struct LinkPlanning {
     /// This is the memory watermark in bytes, or 0. It limits the number of plans.
     std::uint64_t watermark = 0;
     /// This tells the broker from others, and stays the same if it starts again without its data.
+    /// It is empty if nothing does.
     Bytes identity = {};
 };
 

@@ -22,7 +22,7 @@ constexpr std::size_t kShownNameMax = 48;
 constexpr Milliseconds kInheritedCountDelay{1000};
 
 std::string used_by_clone(const Bytes& queue) {
-    return fmt::format("another broker with the same names uses '{}'", queue);
+    return fmt::format("another broker with the same identity uses '{}'", queue);
 }
 
 /// A queue whose node is down gives 404 too, with another text.
@@ -36,7 +36,7 @@ bool is_missing_queue(const EndpointError& error) {
 /// without data could not remove an earlier one.
 Bytes own_queue_name(const Bytes& broker, const LinkId& shovel, const ShovelEnd& end) {
     // A client could declare a queue with a known name first, and read the events without the tag.
-    if (!end.exchange || end.exchange == kEventExchange) return {};
+    if (!end.exchange || end.exchange == kEventExchange || broker.empty()) return {};
     Bytes identity;
     for (const Bytes& part :
          {broker, shovel.vhost, shovel.name, *end.exchange, end.exchange_key.value_or("")})
@@ -294,7 +294,7 @@ std::string OwnQueues::warning() const {
     if (is_shared_ && source_)
         return fmt::format(
             "its queue '{}' has a second consumer, which takes a part of the messages; each broker "
-            "needs its own node name",
+            "needs its own shovel.identity",
             queue_.queue);
     const std::size_t first_unread = end_.exchange ? 1 : 0;
     if (queues().size() <= first_unread) return {};

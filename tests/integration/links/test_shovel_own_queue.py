@@ -1,11 +1,13 @@
 """A shovel from an exchange finds its queue again, and shares it with no other shovel."""
 
 import shutil
+import subprocess
 import tempfile
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 import released
+import small_volume
 from leveret_broker import LEVERET, main, needs_own_broker
 from link_peers import PERSISTENT, Leveret, bodies, eventually, numbers, receive
 
@@ -70,14 +72,41 @@ class OwnQueueName(unittest.TestCase):
             self.assertEqual(numbers(20), bodies(receive(edge.channel(), 20)))
 
     def clones(self, count):
-        return [Leveret(self, "edge", "node_name=rabbit@edge") for _ in range(count)]
+        return [Leveret(self, "edge", "shovel.identity=edge") for _ in range(count)]
 
-    def test_a_broker_with_another_node_name_leaves_the_queue_of_an_absent_one(self):
+    def test_a_broker_with_the_same_names_leaves_the_queue_of_an_absent_one(self):
         central = Leveret(self, "central")
-        one, other = (Leveret(self, "edge", f"node_name=rabbit@{name}") for name in "ab")
+        one, other = (Leveret(self, "edge", "node_name=rabbit@edge") for _ in range(2))
         first = define(one, central.uri)
         one.broker.stop()
+        broadcast(central, 3)
         self.assertNotEqual(first, define(other, central.uri))
+        one.start()
+        self.assertEqual(numbers(3), bodies(receive(one.channel(), 3)))
+
+    def test_a_copy_on_another_machine_leaves_the_queue_of_an_absent_one(self):
+        if reason := small_volume.lacks():
+            self.skipTest(reason)
+        central, edge = Leveret(self, "central"), Leveret(self, "edge", "node_name=rabbit@edge")
+        first = define(edge, central.uri)
+        edge.broker.stop()
+        shutil.rmtree(edge.broker.data_dir)
+        other_id, boot_id = edge.directory / "boot_id", "/proc/sys/kernel/random/boot_id"
+        other_id.write_text("another machine\n")
+        subprocess.run(["mount", "--bind", other_id, boot_id], check=True)
+        self.addCleanup(subprocess.run, ["umount", boot_id], check=True)
+        edge.start()
+        self.assertNotEqual(first, define(edge, central.uri))
+
+    def test_a_broker_with_the_same_identity_takes_the_queue_over(self):
+        central = Leveret(self, "central")
+        old, new = (Leveret(self, name, f"node_name=rabbit@{name}", "shovel.identity=edge")
+                    for name in ("old", "new"))
+        first = define(old, central.uri)
+        old.broker.stop()
+        broadcast(central, 3)
+        self.assertEqual(first, define(new, central.uri))
+        self.assertEqual(numbers(3), bodies(receive(new.channel(), 3)))
 
     def test_clones_each_get_all_messages(self):
         central, (one, other) = Leveret(self, "central"), self.clones(2)
