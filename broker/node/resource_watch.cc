@@ -161,7 +161,7 @@ bool ResourceWatch::disk_is_short() {
     const std::uint64_t needed = limits_.disk_free_bytes + reserve;
     disk_left_bytes_ = volume->free_bytes > needed ? volume->free_bytes - needed : 0;
     // What a compaction takes and gives back is no reason to let publishers go and stop them again.
-    return alarm_.disk ? disk_left_bytes_ <= reserve / 4 : volume->free_bytes < needed;
+    return alarm_.disk ? volume->free_bytes <= disk_alarm_bytes() : volume->free_bytes < needed;
 }
 
 void ResourceWatch::report(AlarmState now_on) {
