@@ -204,6 +204,6 @@ def fault_of_words(words):
         return done.stderr if done.returncode == 64 else None
     if words and shutil.which(words[0]) is None and words[0] not in (
             "docker", "kubectl", "leveret", "systemctl", "rabbitmq-server",
-            "cmake") and not words[0].startswith("build/"):
+            "cmake") and not words[0].startswith("build/") and not (ROOT / words[0]).is_file():
         return f"there is no {words[0]}"
     return None
