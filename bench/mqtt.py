@@ -21,7 +21,7 @@ from typing import NamedTuple
 import peers
 from churn import cpu_ns
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests/integration/helpers"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests/integration/helpers"))
 from mqtt_wire import Connection, Message  # noqa: E402
 
 TOPIC = "bench/sensor"

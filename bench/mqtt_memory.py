@@ -19,7 +19,7 @@ from collections.abc import Sequence
 from measuring import anonymous_kib
 from memory_cgroup import Cgroup
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests/integration/helpers"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests/integration/helpers"))
 from leveret_broker import Broker  # noqa: E402
 from mqtt_devices import read_retained  # noqa: E402
 from mqtt_wire import PUBACK, Connection, Message, acknowledgement  # noqa: E402

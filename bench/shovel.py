@@ -20,7 +20,7 @@ from collections.abc import Callable
 
 import peers
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests/integration/helpers"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "tests/integration/helpers"))
 from raw_amqp import RawConnection, publish_bytes  # noqa: E402
 
 GOAL = 5

@@ -6,7 +6,7 @@ import unittest
 from pathlib import Path
 from unittest import mock
 
-import explore  # It comes first, because it makes the modules of tests/integration/helpers available.
+import explore  # It comes first, because it makes the integration tests' helpers available.
 import alarms
 import amqp_codec
 import bystander

@@ -893,7 +893,8 @@ class Kombu(SqsCase):
         self.addCleanup(worker.stdout.close)
         self.addCleanup(worker.wait)
         self.addCleanup(worker.terminate)
-        caller = spawn([sys.executable, "-B", ROOT / "tests/integration/sqs/sqs_celery_app.py"], env=env)
+        app = ROOT / "tests/integration/sqs/sqs_celery_app.py"
+        caller = spawn([sys.executable, "-B", app], env=env)
         self.assertEqual(0, caller.wait())
         said = []
         for line in worker.stdout:
