@@ -56,17 +56,17 @@ constexpr SignatureAlgorithm kSignatureAlgorithms[] = {
 };
 
 template <auto kFree>
-struct SslFree {
+struct CryptoFree {
     template <class T>
     void operator()(T* object) const {
         kFree(object);
     }
 };
 template <class T, auto kFree>
-using SslPtr = std::unique_ptr<T, SslFree<kFree>>;
-using PublicKey = SslPtr<EVP_PKEY, EVP_PKEY_free>;
-using BigNumber = SslPtr<BIGNUM, BN_free>;
-using KeyParameters = SslPtr<OSSL_PARAM_BLD, OSSL_PARAM_BLD_free>;
+using CryptoPtr = std::unique_ptr<T, CryptoFree<kFree>>;
+using PublicKey = CryptoPtr<EVP_PKEY, EVP_PKEY_free>;
+using BigNumber = CryptoPtr<BIGNUM, BN_free>;
+using KeyParameters = CryptoPtr<OSSL_PARAM_BLD, OSSL_PARAM_BLD_free>;
 
 /// TLS connections on the same thread must not find the errors that a bad token has left.
 struct ClearsSslErrors {
@@ -89,8 +89,8 @@ Bytes binary_field(const boost::json::object& jwk, ByteView name) {
 }
 
 PublicKey key_from_parameters(const char* type, const KeyParameters& builder) {
-    const SslPtr<OSSL_PARAM, OSSL_PARAM_free> parameters(OSSL_PARAM_BLD_to_param(builder.get()));
-    const SslPtr<EVP_PKEY_CTX, EVP_PKEY_CTX_free> context(
+    const CryptoPtr<OSSL_PARAM, OSSL_PARAM_free> parameters(OSSL_PARAM_BLD_to_param(builder.get()));
+    const CryptoPtr<EVP_PKEY_CTX, EVP_PKEY_CTX_free> context(
         EVP_PKEY_CTX_new_from_name(nullptr, type, nullptr));
     EVP_PKEY* key = nullptr;
     if (!parameters || !context || EVP_PKEY_fromdata_init(context.get()) != 1 ||
@@ -149,13 +149,14 @@ int refuse_passphrase(char*, int, int, void*) { return -1; }
 
 PublicKey pem_key(ByteView text) {
     const auto open = [text] {
-        return SslPtr<BIO, BIO_free>(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
+        return CryptoPtr<BIO, BIO_free>(
+            BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
     };
-    const SslPtr<X509, X509_free> certificate(
+    const CryptoPtr<X509, X509_free> certificate(
         PEM_read_bio_X509(open().get(), nullptr, refuse_passphrase, nullptr));
     if (certificate) return PublicKey(X509_get_pubkey(certificate.get()));
     EVP_PKEY* key = nullptr;
-    const SslPtr<OSSL_DECODER_CTX, OSSL_DECODER_CTX_free> decoder(OSSL_DECODER_CTX_new_for_pkey(
+    const CryptoPtr<OSSL_DECODER_CTX, OSSL_DECODER_CTX_free> decoder(OSSL_DECODER_CTX_new_for_pkey(
         &key, "PEM", nullptr, nullptr, EVP_PKEY_PUBLIC_KEY, nullptr, nullptr));
     if (!decoder || OSSL_DECODER_from_bio(decoder.get(), open().get()) != 1) return nullptr;
     return PublicKey(key);
@@ -164,7 +165,7 @@ PublicKey pem_key(ByteView text) {
 PublicKey certificate_key(const boost::json::value& base64) {
     const Bytes der = base64.is_string() ? base64_decoded(base64.get_string()).value_or("") : "";
     const unsigned char* at = unsigned_bytes(der);
-    const SslPtr<X509, X509_free> certificate(
+    const CryptoPtr<X509, X509_free> certificate(
         d2i_X509(nullptr, &at, static_cast<long>(der.size())));
     return PublicKey(certificate ? X509_get_pubkey(certificate.get()) : nullptr);
 }
@@ -194,7 +195,7 @@ bool suits(const SignatureAlgorithm& algorithm, const EVP_PKEY* key) {
 /// Returns an empty string if the size is wrong.
 Bytes ecdsa_der(ByteView signature, std::size_t half) {
     if (signature.size() != 2 * half) return {};
-    const SslPtr<ECDSA_SIG, ECDSA_SIG_free> numbers(ECDSA_SIG_new());
+    const CryptoPtr<ECDSA_SIG, ECDSA_SIG_free> numbers(ECDSA_SIG_new());
     BigNumber first = big_number(signature.substr(0, half));
     BigNumber second = big_number(signature.substr(half));
     if (!numbers || !first || !second) return {};
@@ -229,7 +230,7 @@ bool verify_public(
     const Bytes encoded = algorithm.scheme == Scheme::ecdsa
                               ? ecdsa_der(signature, algorithm.coordinate_bytes)
                               : Bytes(signature);
-    const SslPtr<EVP_MD_CTX, EVP_MD_CTX_free> context(EVP_MD_CTX_new());
+    const CryptoPtr<EVP_MD_CTX, EVP_MD_CTX_free> context(EVP_MD_CTX_new());
     EVP_PKEY_CTX* options = nullptr;
     if (encoded.empty() || !context ||
         EVP_DigestVerifyInit_ex(
