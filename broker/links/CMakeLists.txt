@@ -14,6 +14,7 @@ leveret_library(leveret_links
         federation/upstream.cc
         link_kinds.cc
         runtime/bridge.cc
+        runtime/broker_identity.cc
         runtime/intake.cc
         runtime/link_access.cc
         runtime/link_budget.cc

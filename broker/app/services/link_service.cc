@@ -1,7 +1,6 @@
 // LinkService runs a node's shovels and federation links.
 #include "broker/app/services/features.h"
 #include "broker/control/link_control.h"
-#include "broker/links/boot_id.h"
 #include "broker/links/link_kinds.h"
 #include "broker/links/runtime/link_supervisor.h"
 #include "broker/management/json/global_parameters.h"
@@ -18,27 +17,6 @@
 namespace lvt::broker {
 
 namespace {
-
-/// A broker takes over the shovel queues of an earlier one with the same identity, so the result must
-/// stay the same in later versions. Names alone prove nothing, because a fleet may share them.
-Bytes shovel_identity(const Config& config) {
-    if (!config.shovel_identity.empty()) return config.shovel_identity;
-    const Bytes machine = boot_id();
-    if (machine.empty()) return {};
-    Bytes identity = machine + '\n' + config.node_name + '\n';
-    // The default name of a cluster may be the host name, which changes with each container.
-    const auto is_cluster_name = [](const Setting& one) {
-        return one.key == "cluster_name" && one.source != "default";
-    };
-    if (std::ranges::any_of(config.settings, is_cluster_name))
-        identity += config.server.cluster_name;
-    std::error_code error;
-    if (!config.data_dir.empty())
-        return identity + '\n' + std::filesystem::absolute(config.data_dir, error).string();
-    for (const ListenAddress& one : config.listeners)
-        identity += fmt::format("\n{}:{}", one.host, one.port);
-    return identity;
-}
 
 LinkMembers link_members(const ClusterStatus& status, cluster::NodeId self, bool serving) {
     LinkMembers out;
@@ -81,6 +59,7 @@ public:
         parts.watermark = [this, &config] {
             return std::max(config.memory_limit_bytes, node_.watch->memory_limit_bytes());
         };
+        identity_ = broker_identity(config);
         parts.inspects_backup =
             node_.options.isolated && !node_.member && is_backup(config.data_dir);
         parts.plan = [this, &core = *node_.core, &config, watermark = parts.watermark] {
@@ -145,7 +124,7 @@ private:
     }
 
     NodeContext& node_;
-    const Bytes identity_ = shovel_identity(node_.config);
+    BrokerIdentity identity_;
     std::unique_ptr<LinkSupervisor> links_;
     std::uint16_t last_port_ = 0;
 };

@@ -4,6 +4,7 @@
 
 #include "broker/config/rabbitmq_features.h"
 #include "broker/core/topology/vhost_parameter.h"
+#include "broker/links/runtime/broker_identity.h"
 #include "broker/links/runtime/link_progress.h"
 #include "broker/links/runtime/link_status.h"
 #include "broker/links/transfer/transfer.h"
@@ -93,9 +94,7 @@ struct LinkPlanning {
     const std::set<Bytes>& loopback_users;
     /// This is the memory watermark in bytes, or 0. It limits the number of plans.
     std::uint64_t watermark = 0;
-    /// This tells the broker from others, and stays the same if it starts again without its data.
-    /// It is empty if nothing does.
-    Bytes identity = {};
+    BrokerIdentity identity = {};
 };
 
 /// Appends the links of one kind. It runs on the core's thread: at most ten times per second

@@ -7,7 +7,7 @@ void ExclusiveQueue::prepare(
     source_ = &source;
     uri_ = &uri;
     const auto on_declared = [this, ready](const AmqpEndpoint::Reply& declared) {
-        if (declared.has_error()) return failed_(declared.error().text, false);
+        if (declared.has_error()) return failed_(declared.error().text);
         const auto& queue = std::get<amqp::QueueDeclareOk>(*declared);
         name_ = queue.queue;
         const amqp::QueueBind bind{
@@ -15,7 +15,7 @@ void ExclusiveQueue::prepare(
             .exchange = end_.exchange.value_or(""),
             .routing_key = end_.exchange_key.value_or("")};
         source_->call(kSetupChannel, bind, [this, ready, queue](const AmqpEndpoint::Reply& bound) {
-            if (bound.has_error()) return failed_(bound.error().text, false);
+            if (bound.has_error()) return failed_(bound.error().text);
             state_ = State::bound;
             ready(queue);
         });
@@ -39,7 +39,7 @@ void ExclusiveQueue::unbind() {
         .exchange = end_.exchange.value_or(""),
         .routing_key = end_.exchange_key.value_or("")};
     source_->call(kSetupChannel, method, [this](const AmqpEndpoint::Reply& reply) {
-        reply.has_value() ? count() : failed_(reply.error().text, false);
+        reply.has_value() ? count() : failed_(reply.error().text);
     });
 }
 

@@ -19,11 +19,6 @@ constexpr std::int64_t kOwnQueueExpiryMs = std::int64_t{7} * 24 * 3600 * 1000;
 constexpr std::size_t kOwnQueuesMax = 16;
 /// The name must be short enough to appear whole in the source's errors.
 constexpr std::size_t kShownNameMax = 48;
-constexpr Milliseconds kInheritedCountDelay{1000};
-
-std::string used_by_clone(const Bytes& queue) {
-    return fmt::format("another broker with the same identity uses '{}'", queue);
-}
 
 /// A queue whose node is down gives 404 too, with another text.
 bool is_missing_queue(const EndpointError& error) {
@@ -54,7 +49,6 @@ void OwnQueues::prepare(AmqpEndpoint& source, const LinkUri& uri, Ready ready) {
     uri_ = uri.shown;
     ready_ = std::move(ready);
     queue_ = {};
-    is_local_ = uri.local;
     is_shared_ = false;
     // Queues at several sources may have one name, so those that were found here come first.
     std::stable_partition(
@@ -67,12 +61,11 @@ void OwnQueues::forget_source() {
     awaits_storing_ = false;
     rebind_at_.reset();
     rebind_error_.clear();
-    has_lock_ = false;
 }
 
 /// Every name is tried, because different URIs may lead to one broker.
 void OwnQueues::find(std::size_t index) {
-    if (index == queues().size()) return end_.exchange ? claim_name() : ready_({});
+    if (index == queues().size()) return end_.exchange ? find_by_name() : ready_({});
     const amqp::QueueDeclare passive{.queue = queues()[index].name, .passive = true};
     source_->call(kSetupChannel, passive, [this, index](const AmqpEndpoint::Reply& reply) {
         const auto at = queues().begin() + static_cast<std::ptrdiff_t>(index);
@@ -92,7 +85,7 @@ void OwnQueues::find(std::size_t index) {
         const bool was_here = at->uri == uri_;
         if (!end_.exchange && !is_missing) return find(index + 1);
         if (!is_missing && (was_here || reply.error().code != 403))
-            return failed_(reply.error().text, false);
+            return failed_(reply.error().text);
         if (!was_here) return find(index + 1);
         context_.warn(fmt::format("its queue '{}' has expired or was deleted", at->name));
         queues().erase(at);
@@ -100,36 +93,20 @@ void OwnQueues::find(std::size_t index) {
     });
 }
 
-void OwnQueues::claim_name() {
-    if (name_.empty()) return declare({}, true);
-    if (is_local_) return find_by_name();
-    set_lock(true, [this](const AmqpEndpoint::Reply& reply) {
-        if (reply.has_value()) return find_by_name();
-        has_lock_ = false;
-        use_server_name(reply.error().code == 405 ? used_by_clone(name_) : reply.error().text);
-    });
-}
-
-void OwnQueues::set_lock(bool is_held, const AmqpEndpoint::OnReply& on_reply) {
-    if (std::exchange(has_lock_, is_held) == is_held) return;
-    amqp::QueueDeclare lock{.queue = name_ + ".lock", .exclusive = true};
-    lock.arguments.add_string("x-queue-type", "classic");
-    if (is_held) return source_->call(kSetupChannel, lock, on_reply);
-    source_->call(kSetupChannel, amqp::QueueDelete{.queue = lock.queue}, on_reply);
-}
-
 /// An existing queue is used whatever its arguments are.
 void OwnQueues::find_by_name() {
+    if (name_.empty()) return declare({}, true);
     const amqp::QueueDeclare passive{.queue = name_, .passive = true};
     source_->call(kSetupChannel, passive, [this](const AmqpEndpoint::Reply& reply) {
         if (reply.has_value()) {
             const auto& queue = std::get<amqp::QueueDeclareOk>(*reply);
-            is_inherited_ = queue.consumer_count == 0;
-            return is_inherited_ ? remember(queue) : use_server_name(used_by_clone(name_));
+            if (may_share_ || queue.consumer_count == 0) return remember(queue);
+            // A broker that has moved away with its data still has the name.
+            return use_server_name(fmt::format("another broker uses '{}'", name_));
         }
         if (is_missing_queue(reply.error())) return declare(name_, true);
         is_forbidden(reply.error()) ? use_server_name(reply.error().text)
-                                    : failed_(reply.error().text, false);
+                                    : failed_(reply.error().text);
     });
 }
 
@@ -159,9 +136,8 @@ void OwnQueues::declare(const Bytes& name, bool with_arguments) {
             return is_named && is_new ? check_permissions(queue) : remember(queue);
         }
         if (reply.error().code == 406 && may_retry) return leave_out_arguments(reply.error().text);
-        // The lock may have taken the last queue that a limit allows.
         if (is_named) return use_server_name(reply.error().text);
-        failed_(reply.error().text, false);
+        failed_(reply.error().text);
     };
     source_->call(kSetupChannel, method, on_reply);
 }
@@ -190,7 +166,6 @@ void OwnQueues::use_server_name(const std::string& reason) {
         "the source names the shovel's queue, which this broker cannot find again if it loses its "
         "data: " +
         reason);
-    set_lock(false);
     declare({}, true);
 }
 
@@ -204,16 +179,13 @@ void OwnQueues::remember(const amqp::QueueDeclareOk& queue) {
 
 void OwnQueues::use(const amqp::QueueDeclareOk& queue) {
     queue_ = queue;
-    was_alone_ = queue.consumer_count == 0;
     queues().front().uri = uri_;
     if (!end_.exchange) return unbind_old();
     awaits_storing_ = true;
-    refresh(false);
+    refresh();
 }
 
-void OwnQueues::refresh(bool has_consumer) {
-    // A refused lock closes the channel, so no other reply may be awaited.
-    if (rebind_at_ && !is_local_ && queue_.queue == name_) set_lock(!has_consumer);
+void OwnQueues::refresh() {
     if (rebind_at_ && context_.endpoints.clock.now().monotonic >= *rebind_at_) bind_again();
     const std::vector<OwnQueue>& stored = context_.stored_queues;
     if (!awaits_storing_ || std::ranges::count(stored, queue_.queue, &OwnQueue::name) == 0) return;
@@ -230,17 +202,15 @@ amqp::QueueBind OwnQueues::binding() const {
 
 void OwnQueues::bind() {
     source_->call(kSetupChannel, binding(), [this](const AmqpEndpoint::Reply& reply) {
-        if (reply.has_error()) return failed_(reply.error().text, false);
+        if (reply.has_error()) return failed_(reply.error().text);
         const OwnQueue& own = queues().front();
         const bool is_same = own.exchange == end_.exchange && own.key == binding().routing_key;
         is_same ? on_bound() : unbind_old();
     });
 }
 
-/// The earlier owner of an inherited queue shares it until this shovel notices, so that looks often.
 void OwnQueues::schedule_rebind() {
-    rebind_at_ = context_.endpoints.clock.now().monotonic +
-                 (is_inherited_ ? kInheritedCountDelay : rebind_delay_);
+    rebind_at_ = context_.endpoints.clock.now().monotonic + rebind_delay_;
 }
 
 void OwnQueues::on_bound() {
@@ -258,22 +228,10 @@ void OwnQueues::bind_again() {
         schedule_rebind();
         const amqp::QueueDeclare passive{.queue = queue_.queue, .passive = true};
         source_->call(kSetupChannel, passive, [this](const AmqpEndpoint::Reply& counted) {
-            if (counted.has_value()) on_counted(std::get<amqp::QueueDeclareOk>(*counted));
+            if (counted.has_value())
+                is_shared_ = std::get<amqp::QueueDeclareOk>(*counted).consumer_count > 1;
         });
     });
-}
-
-/// A consumer that was there first may be a dead connection of this shovel. One that comes later to
-/// an inherited queue is its earlier owner, which was only absent.
-void OwnQueues::on_counted(const amqp::QueueDeclareOk& queue) {
-    is_shared_ = queue.consumer_count > 1;
-    if (!is_shared_ || !was_alone_ || !is_inherited_ || queue.queue != name_) return;
-    // It leaves no backlog behind, in case the consumer is not a broker.
-    if (queue.message_count > 0) return;
-    is_inherited_ = false;
-    queues().erase(queues().begin());
-    context_.store_progress();
-    failed_(used_by_clone(name_), true);
 }
 
 /// An error is ignored, because the user may have lost its access to the old exchange.
@@ -307,9 +265,13 @@ std::string OwnQueues::warning() const {
 
 void OwnQueues::delete_all(const Bytes& connection_name, const std::function<void()>& done) {
     std::vector<amqp::Method> methods;
-    for (const OwnQueue& one : queues())
-        if (!is_shared_ || one.name != name_)
-            methods.emplace_back(amqp::QueueDelete{.queue = one.name});
+    // A new shovel of the same name may have the queue by now. RabbitMQ can check that only for a
+    // classic queue. A refusal skips the later methods, so the queue in use comes last.
+    const bool spares = may_share_ && !end_.queue_arguments.find("x-queue-type");
+    for (const OwnQueue& one : std::vector(queues().rbegin(), queues().rend()))
+        if (const bool is_derived = one.name == name_; !is_shared_ || !is_derived)
+            methods.emplace_back(
+                amqp::QueueDelete{.queue = one.name, .if_unused = spares && is_derived});
     if (methods.empty()) return done();
     const auto left = std::make_shared<std::size_t>(end_.uris.size());
     const auto on_end = [left, done](const auto&) {

@@ -59,8 +59,7 @@ public:
           remembers_queues_(remembers_queues),
           details_(context.status.details),
           consumer_arguments_(settings_.consumer_arguments),
-          own_queues_(
-              context, settings_.source, settings_.own_queue, rebind_delay(), source_failure()),
+          own_queues_(context, settings_, rebind_delay(), source_failure()),
           exclusive_queue_(settings_.source, own_queues_, source_failure()) {
         if (ends_at_last_offset()) filter_ = StreamFilter::take_from(consumer_arguments_);
         parking_.emplace(
@@ -75,7 +74,7 @@ public:
 
     void refresh() override {
         bridge_->refresh();
-        own_queues_.refresh(transfer().has_consumer());
+        own_queues_.refresh();
         if (is_exclusive_ && remembers_queues_ && exclusive_queue_.hand_over() &&
             transfer().held() == 0)
             bridge_->fail_source("the shovel changes to a durable queue", true);
@@ -89,7 +88,7 @@ public:
 
     void update(const LinkPlan& plan) override {
         remembers_queues_ = std::any_cast<bool>(plan.live);
-        own_queues_.refresh(transfer().has_consumer());
+        own_queues_.refresh();
     }
 
     void retire(const std::function<void()>& done) override {
@@ -106,9 +105,7 @@ private:
     Transfer& transfer() { return bridge_->transfer(); }
     Bytes connection_name() const { return "Shovel " + context_.status.id.name; }
     OwnQueues::Failed source_failure() {
-        return [this](const std::string& error, bool at_once) {
-            bridge_->fail_source(error, at_once);
-        };
+        return [this](const std::string& error) { bridge_->fail_source(error); };
     }
     Milliseconds rebind_delay() const {
         return std::clamp(settings_.reconnect_delay, kRebindDelayMin, kRebindDelayMax);
@@ -397,7 +394,8 @@ void plan_shovels(const LinkPlanning& planning, std::vector<LinkPlan>& plans) {
         reader.url.virtual_host = parameter.vhost;
         reader.shown = "amqp://";
         prepare_uris(planning, plan.parameters, {&reader, 1}, plan);
-        settings.own_queue = own_queue_name(planning.identity, plan.id, settings.source);
+        settings.own_queue = own_queue_name(planning.identity.text, plan.id, settings.source);
+        settings.has_configured_identity = planning.identity.is_configured;
         plan.details = shovel_details(settings);
         // A node of version 0.3.0 would forget the name of the shovel's queue.
         const bool remembers = planning.topology.supports(FeatureLevel::v0_4);

@@ -38,6 +38,8 @@ struct ShovelSettings {
     LinkUri parking_reader;
     /// The planner sets this name of the queue for src-exchange (see own_queue_name()).
     Bytes own_queue;
+    /// See BrokerIdentity::is_configured.
+    bool has_configured_identity = false;
     /// The other members mean nothing if this has a fault, or is unsupported.
     ParameterCheck check;
 };

@@ -223,7 +223,7 @@ class Upgrade(OperateCase):
         def durable_flags():
             rows = json.loads(self.ctl(SimpleNamespace(data=far.data_dir), "list_queues", "name",
                                        "durable", "--formatter=json"))
-            return sorted(row["durable"] for row in rows if not row["name"].endswith(".lock"))
+            return sorted(row["durable"] for row in rows)
 
         self.ctl(first, "set_parameter", "shovel", "s", json.dumps({
             "src-uri": far.url, "src-exchange": "amq.fanout", "src-prefetch-count": 2,

@@ -4,7 +4,6 @@ import shutil
 import subprocess
 import tempfile
 import unittest
-from concurrent.futures import ThreadPoolExecutor
 
 import released
 import small_volume
@@ -31,9 +30,7 @@ def broadcast(central, count):
 
 
 def queues(peer):
-    """Waits until no shovel holds a lock."""
-    return eventually(lambda: [row["name"] for row in peer.do("GET", "/queues")],
-                      lambda names: not any(name.endswith(".lock") for name in names))
+    return [row["name"] for row in peer.do("GET", "/queues")]
 
 
 @needs_own_broker
@@ -65,15 +62,6 @@ class OwnQueueName(unittest.TestCase):
         names = {define(edge, central.uri, name) for edge in edges for name in ("a.b", "a_b")}
         self.assertEqual(8, len(names))
 
-    def assert_each_gets_all(self, central, edges):
-        self.assertEqual(len(edges), len({own_queue(edge) for edge in edges}))
-        broadcast(central, 20)
-        for edge in edges:
-            self.assertEqual(numbers(20), bodies(receive(edge.channel(), 20)))
-
-    def clones(self, count):
-        return [Leveret(self, "edge", "shovel.identity=edge") for _ in range(count)]
-
     def test_a_broker_with_the_same_names_leaves_the_queue_of_an_absent_one(self):
         central = Leveret(self, "central")
         one, other = (Leveret(self, "edge", "node_name=rabbit@edge") for _ in range(2))
@@ -84,19 +72,40 @@ class OwnQueueName(unittest.TestCase):
         one.start()
         self.assertEqual(numbers(3), bodies(receive(one.channel(), 3)))
 
-    def test_a_copy_on_another_machine_leaves_the_queue_of_an_absent_one(self):
+    def mount(self, source, target):
+        subprocess.run(["mount", "--bind", source, target], check=True)
+        self.addCleanup(subprocess.run, ["umount", "--lazy", target], check=True)
+
+    def test_a_copy_with_another_volume_or_machine_leaves_the_queue_of_an_absent_one(self):
         if reason := small_volume.lacks():
             self.skipTest(reason)
         central, edge = Leveret(self, "central"), Leveret(self, "edge", "node_name=rabbit@edge")
-        first = define(edge, central.uri)
+        names = {define(edge, central.uri)}
         edge.broker.stop()
-        shutil.rmtree(edge.broker.data_dir)
-        other_id, boot_id = edge.directory / "boot_id", "/proc/sys/kernel/random/boot_id"
+        other_id, volume = edge.directory / "boot_id", edge.directory / "volume"
         other_id.write_text("another machine\n")
-        subprocess.run(["mount", "--bind", other_id, boot_id], check=True)
-        self.addCleanup(subprocess.run, ["umount", boot_id], check=True)
+        volume.mkdir()
+        shutil.rmtree(edge.broker.data_dir)
+        self.mount(other_id, "/proc/sys/kernel/random/boot_id")
         edge.start()
-        self.assertNotEqual(first, define(edge, central.uri))
+        names.add(define(edge, central.uri))
+        edge.broker.stop()
+        self.mount(volume, edge.broker.data_dir)
+        edge.start()
+        names.add(define(edge, central.uri))
+        self.assertEqual(3, len(names))
+
+    def test_a_broker_that_has_moved_with_its_data_keeps_its_queue_to_itself(self):
+        central, new, moved = (Leveret(self, name) for name in ("central", "edge", "edge"))
+        first = define(new, central.uri)
+        for edge in (new, moved):
+            edge.broker.stop()
+        shutil.rmtree(moved.broker.data_dir)
+        shutil.move(new.broker.data_dir, moved.broker.data_dir)
+        for edge in (new, moved):
+            edge.start()
+        self.assertEqual(first, own_queue(moved))
+        self.assertNotEqual(first, define(new, central.uri))
 
     def test_a_broker_with_the_same_identity_takes_the_queue_over(self):
         central = Leveret(self, "central")
@@ -108,46 +117,18 @@ class OwnQueueName(unittest.TestCase):
         self.assertEqual(first, define(new, central.uri))
         self.assertEqual(numbers(3), bodies(receive(new.channel(), 3)))
 
-    def test_clones_each_get_all_messages(self):
-        central, (one, other) = Leveret(self, "central"), self.clones(2)
-        names = [define(edge, central.uri) for edge in (one, other)]
-        self.assert_each_gets_all(central, [one, other])
-        for edge in (one, other):
-            edge.broker.stop()
-        broadcast(central, 3)
-        for edge, name in ((other, names[1]), (one, names[0])):
-            edge.start()
-            self.assertEqual(name, own_queue(edge))
-            self.assertEqual(numbers(3), bodies(receive(edge.channel(), 3)))
-
-    def test_clones_may_start_their_shovels_at_once(self):
-        central, edges = Leveret(self, "central"), self.clones(4)
-        keys = {"reconnect-delay": 0, "src-queue-args": {"x-single-active-consumer": True}}
-        with ThreadPoolExecutor(len(edges)) as pool:
-            list(pool.map(lambda edge: define(edge, central.uri, **keys), edges))
-        self.assert_each_gets_all(central, edges)
-        self.assertEqual(len(edges), len(queues(central)))
-
-    def test_a_clone_leaves_the_queue_of_a_shovel_that_waits_for_its_destination(self):
-        central, far = Leveret(self, "central"), Leveret(self, "far")
-        one, other = self.clones(2)
-        first = define(one, central.uri, **{"dest-uri": far.uri})
-        far.broker.stop()
-        eventually(lambda: central.ask("GET", f"/queues/%2F/{first}.lock").status == 200)
-        broadcast(central, 3)
-        self.assertNotEqual(first, define(other, central.uri))
-        far.start()
-        self.assertEqual(numbers(3), bodies(receive(far.channel(), 3)))
-
-    def test_a_clone_gives_an_inherited_queue_back_to_its_owner(self):
-        central, (one, other) = Leveret(self, "central"), self.clones(2)
-        first = define(one, central.uri)
-        one.broker.stop()
-        self.assertEqual(first, define(other, central.uri))
-        one.start()
-        eventually(lambda: own_queue(other) != first)
-        self.assert_each_gets_all(central, [one, other])
-        self.assertEqual(first, own_queue(one))
+    def test_overlapping_instances_share_one_queue_which_neither_deletes(self):
+        central = Leveret(self, "central")
+        old, new = (Leveret(self, name, "shovel.identity=edge") for name in ("old", "new"))
+        first = define(old, central.uri)
+        self.assertEqual(first, define(new, central.uri))
+        old.do("DELETE", "/parameters/shovel/%2F/s")
+        eventually(lambda: len(central.do("GET", "/connections")) == 1)
+        broadcast(central, 20)
+        self.assertEqual(numbers(20), bodies(receive(new.channel(), 20)))
+        self.assertEqual([first], queues(central))
+        new.do("DELETE", "/parameters/shovel/%2F/s")
+        eventually(lambda: not queues(central))
 
     def test_a_broker_keeps_its_queue_beside_a_dead_consumer(self):
         central, edge = Leveret(self, "central"), Leveret(self, "edge")
@@ -161,12 +142,6 @@ class OwnQueueName(unittest.TestCase):
         dead.close()
         self.assertEqual(first, own_queue(edge))
         self.assertEqual(numbers(3), bodies(receive(edge.channel(), 3)))
-
-    def test_the_lock_costs_no_queue_of_a_limit(self):
-        central, edge = Leveret(self, "central"), Leveret(self, "edge")
-        central.do("PUT", "/vhost-limits/%2F/max-queues", {"value": 1})
-        define(edge, central.uri)
-        self.assert_each_gets_all(central, [edge])
 
     def test_the_source_names_the_queue_if_a_permission_is_missing(self):
         central, edge = Leveret(self, "central"), Leveret(self, "edge")
