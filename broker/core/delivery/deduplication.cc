@@ -56,16 +56,23 @@ void evict_while(CoreContext& core, Queue& queue, std::size_t most, MustGo must_
     if (count >= kEvictedAtOnce) core.commits.request();
 }
 
-/// The caches keep an eighth of the memory for keys, however much the other keys take. If the budget
-/// is exceeded, the leader of the largest cache makes room on all nodes.
-bool must_trim(const CoreContext& core) {
-    if (core.ids.led_cache_bytes() <= core.pinned.key_bytes_max() / 8) return false;
-    return !core.pinned.led_keys_fit(core.key_bytes - core.ids.replica_bytes()) ||
-           (core.pinned.is_exceeded() && core.ids.leads_largest_cache());
+/// Returns true if this node must make room on all nodes. Operators lower the watermark at run time
+/// to block publishers, which is no reason to forget IDs.
+bool exceeds_budget(const CoreContext& core) {
+    return core.pinned.is_exceeded() && core.pinned.total() > core.options.pinned_bytes_max &&
+           core.ids.leads_largest_cache();
 }
 
-void trim_caches_by(CoreContext& core, std::size_t most) {
-    for (; most > 0 && must_trim(core); --most)
+/// A leader's half limits only new IDs. A takeover adds none, because the replica had them already.
+bool lacks_room_for_new_id(const CoreContext& core) {
+    return !core.pinned.led_keys_fit(core.key_bytes - core.ids.replica_bytes()) ||
+           exceeds_budget(core);
+}
+
+/// The caches keep an eighth of the memory for keys, however much the other keys take.
+void trim_caches_while(CoreContext& core, std::size_t most, bool (&is_short)(const CoreContext&)) {
+    const std::uint64_t kept = core.pinned.key_bytes_max() / 8;
+    for (; most > 0 && core.ids.led_cache_bytes() > kept && is_short(core); --most)
         if (const auto uid = core.ids.largest_led_cache())
             evict_while(
                 core, *core.topology.find_queue(*uid), 1, [](const FilterId&) { return true; });
@@ -134,7 +141,7 @@ std::uint64_t fixed_key_bytes(const CoreContext& core) {
     return core.key_bytes - core.ids.replica_bytes() - core.ids.led_cache_bytes();
 }
 
-void trim_caches(CoreContext& core) { trim_caches_by(core, kEvictedAtOnce); }
+void trim_caches(CoreContext& core) { trim_caches_while(core, kEvictedAtOnce, exceeds_budget); }
 
 void load_filter(Queue& queue) {
     const DeduplicationRecord& record = queue.record.deduplication();
@@ -179,7 +186,7 @@ void remember_id(CoreContext& core, Queue& queue, const DeduplicationKey& key, M
     evict_while(core, queue, kEvictedPerId, [&](const FilterId& oldest) {
         return oldest.has_expired(core.wall_ms());
     });
-    trim_caches_by(core, kEvictedPerId);
+    trim_caches_while(core, kEvictedPerId, lacks_room_for_new_id);
     if (!caches_ids(settings))
         return add_filter_id(core, queue, {key, queue.order.next_seq() - 1, 0}, message);
     const FilterId id{key, filter.next_number(), id_end_ms(core, queue, ids)};

@@ -179,6 +179,16 @@ TEST_P(ReplicatedIdMemoryTest, EqualCachesOfDifferentLeadersShrinkTogether) {
     EXPECT_LE(total, 1024u);
 }
 
+TEST_P(ReplicatedIdMemoryTest, ATakeoverEvictsNothing) {
+    const IdList names{"busy", "q", "other"};
+    for (std::size_t node = 0; node < 3; ++node)
+        declare(nodes.client(node), names[node], caching());
+    for (std::size_t node = 0; node < 3; ++node) publish_slowly(node, names[node], 300);
+    nodes.crash(0);
+    nodes.advance(Milliseconds{20'000});
+    for (const Bytes& name : names) EXPECT_EQ(recorded_at(1, name), 300u);
+}
+
 TEST_P(ReplicatedIdMemoryTest, TheIdsOfReplicasCauseNoNack) {
     const IdList names{"a", "b", "c"};
     for (std::size_t node = 0; node < 3; ++node) {
