@@ -52,6 +52,12 @@ bool complete_io(Call call, const OwnedFd& file, Byte* data, std::size_t size, s
 
 }  // namespace
 
+bool SpillPlace::is_short() const {
+    struct statvfs volume {};
+    return ::statvfs(directory.c_str(), &volume) == 0 && volume.f_blocks > 0 &&
+           volume.f_bavail * volume.f_frsize < alarm_bytes;
+}
+
 std::optional<Bytes> SpilledBytes::read() const {
     Bytes bytes(size, '\0');
     if (!complete_io(::pread, *file, bytes.data(), bytes.size(), offset) ||

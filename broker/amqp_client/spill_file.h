@@ -34,6 +34,9 @@ struct SpillPlace {
     std::uint64_t alarm_bytes = 0;
     /// Says why the last write has failed. It is empty after a success.
     std::string error;
+
+    /// Returns true if other files have grown so much that the spilled bytes should leave the disk.
+    [[nodiscard]] bool is_short() const;
 };
 
 class SpillFile {

@@ -193,7 +193,9 @@ private:
     std::uint64_t output_memory() const;
     void update_reservations(std::uint64_t bytes);
     void spill();
+    void leave_disk();
     bool reload(Held& one);
+    bool load(Held& one);
     void drop_unreadable();
     void on_return(const CarriedMessage& message);
     void on_confirm(std::uint64_t number, bool multiple, bool accepted);

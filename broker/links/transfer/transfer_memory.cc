@@ -70,6 +70,7 @@ bool Transfer::is_waiting() const {
 }
 
 void Transfer::check_memory() {
+    if (spilled_bytes_ > 0 && context_.spill_place.is_short()) leave_disk();
     if (has_unreadable_) return drop_unreadable();
     update_reservations(held_bytes_ - spilled_bytes_ + output_memory());
     if (is_waiting()) spill();
@@ -93,11 +94,26 @@ void Transfer::spill() {
     update_reservations(output_memory());
 }
 
+/// A disk alarm blocks the links that would free their spilled bodies. So these return to memory, as
+/// far as they fit.
+void Transfer::leave_disk() {
+    for (Held& one : held_) {
+        const bool fits = context_.held_bytes + one.message.body_size() <= context_.held_bytes_max;
+        if (one.message.is_spilled() && (has_unreadable_ || !fits || !load(one))) return;
+        one.message.body_on_disk.reset();
+    }
+}
+
 bool Transfer::reload(Held& one) {
     const std::uint64_t size = one.message.body_size();
     // Only what is on its way counts as held, because the later messages wait for this one.
     if (!reloading_.reserve(size, in_flight_ + output_memory())) return false;
     reloading_.cancel();
+    return load(one);
+}
+
+bool Transfer::load(Held& one) {
+    const std::uint64_t size = one.message.body_size();
     has_unreadable_ = !load_body(one.message);
     if (has_unreadable_) return false;
     spilled_bytes_ -= size;
