@@ -103,8 +103,10 @@ bool ClientConnection::await(short events, timeval timeout) const {
 }
 
 Result<void> ClientConnection::log_in(const AmqpUrl& url, ByteView connection_name) {
+    // Only TLS uses the URL's query.
     LinkUri uri;
-    uri.url = url;
+    uri.url.user = url.user;
+    uri.url.password = url.password;
     uri.url.heartbeat = 0;
     LVT_TRY(send(amqp::kProtocolHeader));
     Result<amqp::Method> method = next_method(0);
@@ -115,7 +117,7 @@ Result<void> ClientConnection::log_in(const AmqpUrl& url, ByteView connection_na
         "{} {}",
         text_of(start->server_properties, "product"),
         text_of(start->server_properties, "version"));
-    method = call(0, login_of(uri, connection_name));
+    method = call(0, login_of(uri, connection_name, false));
     if (method.has_error()) return std::move(method).error();
     const auto* tune = std::get_if<amqp::ConnectionTune>(&*method);
     if (!tune) return Error{ErrorKind::io, "the server does not tune the connection"};

@@ -289,7 +289,7 @@ private:
         if (const auto* const start = std::get_if<amqp::ConnectionStart>(&method)) {
             greeted_ = true;
             server_properties = start->server_properties;
-            write(0, login_of(uri_, name_));
+            write(0, login_of(uri_, name_, true));
         } else if (const auto* const offer = std::get_if<amqp::ConnectionTune>(&method)) {
             tune(*offer);
         } else if (std::holds_alternative<amqp::ConnectionOpenOk>(method)) {

@@ -17,16 +17,16 @@ Number lower_limit(Number left, Number right) {
     return left == 0 || right == 0 ? std::max(left, right) : std::min(left, right);
 }
 
-amqp::Table link_client_properties(ByteView name) {
+amqp::Table link_client_properties(ByteView name, bool handles_cancel) {
     amqp::Table capabilities;
     for (const ByteView one :
          {"authentication_failure_close",
           "basic.nack",
           "connection.blocked",
-          "consumer_cancel_notify",
           "exchange_exchange_bindings",
           "publisher_confirms"})
         capabilities.add_bool(ShortView::asserted(one), true);
+    if (handles_cancel) capabilities.add_bool("consumer_cancel_notify", true);
     amqp::Table properties;
     properties.add_string("product", "leveret").add_string("connection_name", name);
     return properties.add_table("capabilities", capabilities);
@@ -34,10 +34,10 @@ amqp::Table link_client_properties(ByteView name) {
 
 }  // namespace
 
-amqp::ConnectionStartOk login_of(const LinkUri& uri, ByteView name) {
+amqp::ConnectionStartOk login_of(const LinkUri& uri, ByteView name, bool handles_cancel) {
     const AmqpUrl& url = uri.url;
     amqp::ConnectionStartOk login;
-    login.client_properties = link_client_properties(name);
+    login.client_properties = link_client_properties(name, handles_cancel);
     if (uri.lifts_size_limit) login.client_properties.add_bool(kLiftsSizeLimit, true);
     login.locale = "en_US";
     login.mechanism = url.mechanism;

@@ -10,7 +10,8 @@ namespace lvt::broker {
 inline constexpr std::uint32_t kClientFrameMax = 128 * 1024;
 
 /// The broker lists the connection under `name`.
-[[nodiscard]] amqp::ConnectionStartOk login_of(const LinkUri& uri, ByteView name);
+[[nodiscard]] amqp::ConnectionStartOk login_of(
+    const LinkUri& uri, ByteView name, bool handles_cancel);
 /// Returns the lower of the broker's limits and the URI's.
 [[nodiscard]] amqp::ConnectionTuneOk tuning_of(
     const LinkUri& uri, const amqp::ConnectionTune& offer);
