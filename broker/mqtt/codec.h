@@ -8,5 +8,7 @@
 namespace lvt::broker::mqtt {
 
 using namespace lvt::mqtt;
+// The configuration has a function of this name, which would hide it.
+using lvt::mqtt::matches;
 
 }  // namespace lvt::broker::mqtt
