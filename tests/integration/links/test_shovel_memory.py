@@ -150,6 +150,8 @@ class Memory(unittest.TestCase):
             await_blocked(peer, 1)
         eventually(lambda: spilled_bytes(roomy) >= MB)
         self.assertEqual(0, spilled_bytes(tight))
+        roomy.ctl("set_disk_free_limit", "1000000GB")
+        eventually(lambda: spilled_bytes(roomy) == 0)
 
     def test_a_queue_does_not_expire_after_its_link_has_given_messages_back(self):
         peer, far = Leveret(self, "one", WATERMARK), Leveret(self, "far")
