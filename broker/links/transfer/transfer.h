@@ -137,7 +137,6 @@ public:
     /// Reports that the source's queue is empty, so it will not deliver a confirmed probe again.
     void forget_passed_probes() { passed_probes_.clear(); }
     bool is_paused() const { return paused_; }
-    bool has_consumer() const { return source_ && consuming_ && !consumer_tag_.empty(); }
     bool is_suspended() const { return suspended_; }
     /// Returns the size of the largest body that has arrived or waited since the last call. Those
     /// that fit one frame count as 0.
