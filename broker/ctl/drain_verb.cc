@@ -4,8 +4,8 @@
 #include "broker/ctl/control_socket.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
-#include "broker/links/boot_id.h"
 #include "broker/links/drain/queue_move.h"
+#include "broker/links/transfer/boot_id.h"
 
 #include <fmt/format.h>
 #include <poll.h>

@@ -1,7 +1,7 @@
 #include "broker/links/runtime/broker_identity.h"
 
 #include "broker/config/config.h"
-#include "broker/links/boot_id.h"
+#include "broker/links/transfer/boot_id.h"
 #include "protocol/base/owned_fd.h"
 
 #include <fcntl.h>
