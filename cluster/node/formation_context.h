@@ -106,7 +106,7 @@ public:
     void hold(std::uint64_t link, Body body);
     /// Returns the replies that waited for this ticket or an earlier one.
     std::vector<Held> release(std::uint64_t ticket);
-    /// Returns the ticket of the record that the next take() hands out.
+    /// Returns the ticket of the record that the next take() will return.
     std::uint64_t persist();
     void log(LogLevel level, std::string text) { output.log.emplace_back(level, std::move(text)); }
     /// Logs what the node waits for. The same text is repeated only after some seconds.
