@@ -26,6 +26,19 @@ ARGUMENTS = (
 )
 
 
+def start_driver(case):
+    """Returns its port. It takes a free one for IPv6, and ends if IPv4 has that one in use."""
+    for _ in range(5):
+        service = spawn(["chromedriver", "--port=0"], stdout=-1, text=True)
+        case.addCleanup(service.stdout.close)
+        case.addCleanup(service.wait)
+        case.addCleanup(service.terminate)
+        for line in service.stdout:
+            if found := re.search(r"started successfully on port (\d+)", line):
+                return found[1]
+    raise AssertionError("chromedriver does not start")
+
+
 class Browser:
     """One window with a profile of its own, gone when the case ends."""
 
@@ -39,13 +52,7 @@ class Browser:
             options.add_argument(argument)
         if os.geteuid() == 0:
             options.add_argument("--no-sandbox")
-        service = spawn(["chromedriver", "--port=0"], stdout=-1, text=True)
-        case.addCleanup(service.stdout.close)
-        case.addCleanup(service.wait)
-        case.addCleanup(service.terminate)
-        port = next(found[1] for found in (
-            re.search(r"started successfully on port (\d+)", line)
-            for line in service.stdout) if found)
+        port = start_driver(case)
         self.driver = webdriver.Remote(f"http://127.0.0.1:{port}",
                                        options=options)
         case.addCleanup(self.driver.quit)
