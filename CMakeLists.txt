@@ -53,14 +53,27 @@ endif()
 # g++ looks through its memory for garbage each time that has doubled. To start later takes 6 % less time and 130 MB more.
 add_compile_options($<$<COMPILE_LANG_AND_ID:CXX,GNU>:--param=ggc-min-heapsize=524288>)
 
+# Most compilers reject a header that was precompiled at another level of optimisation. g++ 12 does
+# not, and later versions for x86-64 object only to these two options, which -O2 turns on.
+set(levels_share_headers OFF)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
+    set(levels_share_headers ON)
+elseif(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+    add_compile_options("$<$<COMPILE_LANGUAGE:CXX>:-munroll-only-small-loops;-mvzeroupper>")
+    set(levels_share_headers ON)
+endif()
+
 # Objects do not contain the path of the checkout, so a compiler cache serves every clone.
 add_compile_options(-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=)
 
 include(GNUInstallDirs)
-find_package(Boost 1.81 REQUIRED)
-find_package(fmt REQUIRED)
-find_package(OpenSSL REQUIRED)
-find_package(Threads REQUIRED)
+include(cmake/dependencies.cmake)
+
+# Before version 11, fmt's check of format strings makes parsing a tenth slower. The other build
+# types keep that check, and so does a host project, which may bring another fmt.
+if(PROJECT_IS_TOP_LEVEL AND fmt_VERSION VERSION_LESS 11)
+    add_compile_definitions($<$<CONFIG:Release>:FMT_CONSTEVAL=>)
+endif()
 
 add_library(leveret_warnings INTERFACE)
 # g++ 12 warns of impossible overlaps wherever strings are added (its bug 105651), and takes a group's sources for headers.
@@ -87,6 +100,9 @@ target_precompile_headers(leveret_common_headers PRIVATE ${common_headers})
 # leveret_optimise_less(TARGET): it compiles in a half to two thirds of the time. What tests link stays as it is released.
 function(leveret_optimise_less target)
     target_compile_options(${target} PRIVATE $<$<CONFIG:Release>:-O1>)
+    if(NOT levels_share_headers)
+        set_target_properties(${target} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
+    endif()
 endfunction()
 
 # leveret_group(TARGET MAX): compiles the sources in as few groups of equal size as MAX files per

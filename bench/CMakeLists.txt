@@ -1,5 +1,3 @@
-find_package(benchmark REQUIRED)
-
 # leveret_micro_bench(FILE LIBRARIES ...): a program of the file's name, where the file is there.
 function(leveret_micro_bench file)
     cmake_parse_arguments(ARG "" "" "LIBRARIES" ${ARGN})

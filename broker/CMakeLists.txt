@@ -10,15 +10,14 @@ if(NOT (LEVERET_STOMP OR LEVERET_MQTT))
 endif()
 
 # Every command line. CLI11 has headers only, which take longer to compile than all that asks them: one group does.
-find_package(CLI11 REQUIRED)
-set(command_lines ctl/ctl_options.cc)
 if(LEVERET_PROGRAM)
-    list(APPEND command_lines app/process/command_line.cc bench/load_options.cc)
+    leveret_library(leveret_command_lines COLD
+        SOURCES ctl/ctl_options.cc app/process/command_line.cc bench/load_options.cc
+        LIBRARIES leveret_config leveret_amqp_client)
+    target_include_directories(leveret_command_lines SYSTEM PRIVATE
+        $<TARGET_PROPERTY:CLI11::CLI11,INTERFACE_INCLUDE_DIRECTORIES>)
+    target_compile_definitions(leveret_command_lines PRIVATE LEVERET_VERSION="${PROJECT_VERSION}")
 endif()
-leveret_library(leveret_command_lines COLD
-    SOURCES ${command_lines}
-    LIBRARIES leveret_config leveret_amqp_client)
-target_compile_definitions(leveret_command_lines PRIVATE LEVERET_VERSION="${PROJECT_VERSION}")
 
 foreach(folder IN LISTS folders ITEMS app)
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/CMakeLists.txt)

@@ -9,6 +9,7 @@ from __future__ import annotations
 import gzip
 import hashlib
 import os
+import platform
 import re
 import shutil
 import subprocess
@@ -29,7 +30,7 @@ C_FILES = ("usr/lib/libleveret.so", "usr/lib/pkgconfig/leveret.pc")
 BROKER = """\
 Section: net
 Depends: {libraries}, adduser
-Suggests: amqp-tools, libcurl4, libldap-2.5-0
+Suggests: amqp-tools, libcurl4, libldap-2.5-0 | libldap2
 Description: message broker for AMQP 0-9-1
  Leveret speaks AMQP 0-9-1 as RabbitMQ does, reads RabbitMQ's configuration and
  answers rabbitmqctl's verbs. It keeps durable queues on disk.
@@ -87,11 +88,16 @@ def needed_libraries(binary: Path) -> str:
 
 def needed_headers(targets: str) -> str:
     """The packages that CMake's targets name files of, or look up."""
-    found = {"libboost1.81-dev", "libboost-json1.81-dev", "libfmt-dev",
-             "libssl-dev", "libpcre2-dev", "libre2-dev", "zlib1g-dev"}
-    for path in set(re.findall(r'/usr/lib/[^;"]*\.so', targets)):
+    found = {"libfmt-dev", "libssl-dev", "zlib1g-dev"}
+    boost = ("/usr/include/boost/version.hpp", "/usr/lib/*/libboost_json.so")
+    for path in {*boost, *re.findall(r'/usr/lib/[^;"]*\.so', targets)}:
         found.add(run("dpkg", "-S", path).split(":")[0])
     return ", ".join(sorted(found))
+
+
+def distribution() -> str:
+    """The name of this system's release, such as bookworm."""
+    return platform.freedesktop_os_release().get("VERSION_CODENAME", "unstable")
 
 
 def maintainer() -> str:
@@ -107,7 +113,7 @@ def write_documents(root: Path, package: str) -> None:
     shutil.copy(DEBIAN / "copyright", documents)
     if package == "leveret":
         copy_manual(documents)
-    said = f"""leveret ({version()}) bookworm; urgency=medium
+    said = f"""leveret ({version()}) {distribution()}; urgency=medium
 
 {debian_changes(version())}
 
@@ -148,7 +154,9 @@ def pack(root: Path, package: str, control: str, output: Path) -> Path:
 def pack_broker(build: Path, root: Path, output: Path) -> Path:
     install(build, "runtime", root / "usr")
     run("gzip", "-9n", root / "usr/share/man/man1/leveret.1")
-    for name, directory in (("leveret.service", "lib/systemd/system"),
+    # From Debian 13 on, a package must not have files below /lib, which is a link.
+    lib = "lib" if distribution() == "bookworm" else "usr/lib"
+    for name, directory in (("leveret.service", f"{lib}/systemd/system"),
                             ("leveret.conf", "etc/leveret"),
                             ("postinst", "DEBIAN"), ("prerm", "DEBIAN"),
                             ("postrm", "DEBIAN")):
@@ -199,7 +207,6 @@ def pack_development(build: Path, root: Path, output: Path) -> Path:
                  *(root / "usr/include" / name for name in C_HEADERS),
                  *root.glob("usr/lib/libleveret.so.*")):
         path.unlink()
-    (root / C_FILES[-1]).parent.rmdir()
     targets = next(root.rglob("leveret-targets.cmake"))
     text = targets.read_text()
     # Debian 12 has no libraft of this version: the package brings it.

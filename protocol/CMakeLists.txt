@@ -1,17 +1,3 @@
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
-
-set(AMQP_SPEC /usr/share/amqp/specs/0-9-1-rabbit/amqp0-9-1.stripped.extended.xml
-    CACHE FILEPATH "AMQP 0-9-1 with RabbitMQ's extensions (Debian package amqp-specs)")
-set(generated ${CMAKE_CURRENT_BINARY_DIR}/generated)
-add_custom_command(
-    OUTPUT ${generated}/protocol/amqp/method.h ${generated}/protocol/amqp/method.cc
-    COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/amqp/spec/generate_methods.py
-            ${generated}/protocol/amqp ${AMQP_SPEC} ${CMAKE_CURRENT_SOURCE_DIR}/amqp/spec/supplement.xml
-    DEPENDS amqp/spec/generate_methods.py amqp/spec/supplement.xml ${AMQP_SPEC}
-    COMMENT "Generating the AMQP methods")
-# `./dev lint` needs the header and nothing compiled. The library does not depend on this target.
-add_custom_target(leveret_generated_headers DEPENDS ${generated}/protocol/amqp/method.h)
-
 leveret_library(leveret_protocol
     SOURCES
         amqp/amqp_error.cc
@@ -19,6 +5,7 @@ leveret_library(leveret_protocol
         amqp/fast_path.cc
         amqp/frame.cc
         amqp/frame_decoder.cc
+        amqp/method.cc
         amqp/method_frame.cc
         amqp/octet_text.cc
         amqp/properties.cc
@@ -31,10 +18,7 @@ leveret_library(leveret_protocol
         base/text.cc
         base/text_encoding.cc
         base/utf8.cc
-        ${generated}/protocol/amqp/method.h
-        ${generated}/protocol/amqp/method.cc
     LIBRARIES Boost::headers fmt::fmt)
-target_include_directories(leveret_protocol PUBLIC $<BUILD_INTERFACE:${generated}>)
 
 if(LEVERET_MQTT)
     leveret_library(leveret_mqtt_codec

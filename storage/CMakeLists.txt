@@ -1,6 +1,3 @@
-find_path(ROCKSDB_INCLUDE_DIR rocksdb/db.h REQUIRED)
-find_library(ROCKSDB_LIBRARY rocksdb REQUIRED)
-
 # Everything but RocksDB: what an in-memory broker and a simulation need.
 leveret_library(leveret_storage
     SOURCES
@@ -37,7 +34,7 @@ leveret_library(leveret_rocks_store
         cold_reader.cc
         cold_store.cc
         disk_room.cc
-        fork_exit.cc
+        process_exit.cc
         live_filter.cc
         patient_files.cc
         reclaimer.cc

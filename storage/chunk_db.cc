@@ -1,9 +1,9 @@
 #include "storage/chunk_db.h"
 
-#include "storage/fork_exit.h"
 #include "storage/live_filter.h"
 #include "storage/named_thread.h"
 #include "storage/patient_files.h"
+#include "storage/process_exit.h"
 #include "storage/table_repair.h"
 #include "storage/table_sweeper.h"
 
@@ -16,7 +16,11 @@
 #include <rocksdb/listener.h>
 #include <rocksdb/table.h>
 #include <rocksdb/utilities/checkpoint.h>
+#include <rocksdb/version.h>
 #include <rocksdb/write_buffer_manager.h>
+#if ROCKSDB_MAJOR >= 8
+#include <rocksdb/advanced_cache.h>
+#endif
 
 #include <array>
 #include <atomic>
@@ -48,9 +52,16 @@ bool is_missing_table(const rocksdb::Status& status) {
     return false;
 }
 
+/// From version 10.2 on, an OPTIONS file that finds no space fails the start with another status.
+bool lacks_space(const rocksdb::Status& status) {
+    const std::string text = status.ToString();
+    return status.IsNoSpace() || (text.find("Unable to persist options") != std::string::npos &&
+                                  text.find("No space left") != std::string::npos);
+}
+
 Error to_error(const rocksdb::Status& status, const Path& dir) {
     ErrorKind kind = ErrorKind::io;
-    if (status.IsNoSpace()) kind = ErrorKind::no_space;
+    if (lacks_space(status)) kind = ErrorKind::no_space;
     if (status.IsCorruption() || is_missing_table(status)) kind = ErrorKind::corrupt;
     return Error{kind, "the store in " + dir.string() + " fails: " + status.ToString()};
 }
@@ -67,6 +78,8 @@ public:
         std::vsnprintf(line, sizeof line, format, arguments);
         // That the retirer waits for a flush is how its memory is bounded (family_options).
         if (ByteView(line).find("Stopping writes") != ByteView::npos) return;
+        // Versions 8 and later say this of each table that 7.8 wrote, and read it all the same.
+        if (ByteView(line).find("Tail prefetch size") != ByteView::npos) return;
         sink_->log(LogLevel::warning, "rocksdb: {}", line);
     }
 
@@ -161,15 +174,22 @@ public:
         std::vector<rocksdb::ColumnFamilyDescriptor> families;
         for (std::size_t space = 0; space < kSpaces; ++space)
             families.emplace_back(kSpaceNames[space], family_options(static_cast<Space>(space)));
-        rocksdb::DB* opened = nullptr;
         // RocksDB starts its threads here.
         const BlockedSignals inherited;
-        const rocksdb::Status status = rocksdb::DB::Open(
-            database_options(), options_.dir.string(), families, &families_, &opened);
+        const auto open_into = [&](auto* db) {
+            return rocksdb::DB::Open(
+                database_options(), options_.dir.string(), families, &families_, db);
+        };
+#if ROCKSDB_MAJOR < 10
+        rocksdb::DB* opened = nullptr;
+        const rocksdb::Status status = open_into(&opened);
         db_.reset(opened);
+#else
+        const rocksdb::Status status = open_into(&db_);
+#endif
         files_->set_opened();
         if (!db_) return answer(status);
-        let_forked_children_exit();
+        remove_repair_copies(options_.dir);
         memtables_ = db_->GetDBOptions().write_buffer_manager;
         sweepers_.emplace_back(*db_, family(Space::messages), *message_filter_);
         sweepers_.emplace_back(*db_, family(Space::bodies), *body_filter_);
@@ -270,6 +290,8 @@ private:
     bool repairing_ = false;  // guarded by mutex_
     /// Keeps compact(), sweep() and repair() apart.
     std::mutex compaction_mutex_;
+    /// Keeps write() apart from a repair that replaces tables.
+    std::mutex write_mutex_;
     std::atomic<bool> stopping_{false};
     std::shared_ptr<LiveFilterFactory> message_filter_ =
         std::make_shared<LiveFilterFactory>(LiveFilterFactory::Of::messages);
@@ -301,7 +323,11 @@ rocksdb::DBOptions ChunkDbOfRocks::database_options() {
     options.avoid_flush_during_recovery = true;
     options.avoid_flush_during_shutdown = true;
     options.skip_stats_update_on_db_open = true;
+#if ROCKSDB_MAJOR < 10
     options.skip_checking_sst_file_sizes_on_db_open = true;
+    // Nothing reads that file, so a start on a full disk needs no space for it.
+    options.fail_if_options_file_error = false;
+#endif
     // No timers while idle, no log file.
     options.stats_dump_period_sec = 0;
     options.stats_persist_period_sec = 0;
@@ -322,6 +348,7 @@ rocksdb::DBOptions ChunkDbOfRocks::database_options() {
 rocksdb::ColumnFamilyOptions ChunkDbOfRocks::family_options(Space space) {
     if (cache_ == nullptr) cache_ = rocksdb::NewLRUCache(options_.cache_bytes);
     rocksdb::BlockBasedTableOptions table;
+    // Every supported version of RocksDB reads this format. The default changes with the version.
     table.format_version = 5;
     table.checksum = rocksdb::kXXH3;
     table.block_size = 16 * 1024;
@@ -397,7 +424,8 @@ Result<void> ChunkDbOfRocks::repair() {
 Result<void> ChunkDbOfRocks::repair_all() {
     const auto flush_all = [this] { return db_->Flush({}, families_); };
     for (const Space space : {Space::messages, Space::bodies})
-        LVT_TRY(repair_tables({*db_, family(space), flush_all, stopping_, options_.log}));
+        LVT_TRY(
+            repair_tables({*db_, family(space), flush_all, write_mutex_, stopping_, options_.log}));
     for (const Space space : {Space::meta, Space::state}) {
         const std::unique_ptr<Cursor> cursor = scan(space, {}, {});
         for (cursor->seek({}); cursor->valid();) cursor->next();
@@ -420,6 +448,7 @@ Result<void> ChunkDbOfRocks::write(const Batch& batch) {
                                             : out.Delete(family(space), slice(key));
         LVT_TRY(answer(added));
     }
+    const std::lock_guard lock(write_mutex_);
     return answer(db_->Write(without_log(), &out));
 }
 
@@ -428,6 +457,8 @@ Result<void> ChunkDbOfRocks::write(const Batch& batch) {
 Result<bool> ChunkDb::exists(Fs& fs, const Path& dir) { return fs.exists(dir / "CURRENT"); }
 
 Result<std::unique_ptr<ChunkDb>> ChunkDb::open(Options options) {
+    const DatabaseOpening opening;
+    if (!opening.is_allowed()) return Error{ErrorKind::io, "the process is exiting"};
     auto db = std::make_unique<ChunkDbOfRocks>(std::move(options));
     LVT_TRY(db->open());
     return std::unique_ptr<ChunkDb>(std::move(db));

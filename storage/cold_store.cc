@@ -98,9 +98,10 @@ Result<void> ColdStore::open_or_repair() {
         }();
         // No repair can replace the manifest, the definitions or the state of the queues.
         if (opened.has_error()) {
-            return Error{
-                opened.error().kind,
-                opened.error().message + "; restore the data directory from a copy"};
+            const char* const advice = opened.error().kind == ErrorKind::no_space
+                                           ? "; free some space and start again"
+                                           : "; restore the data directory from a copy";
+            return Error{opened.error().kind, opened.error().message + advice};
         }
     }
     return *permitted ? store_.fs.remove(permission) : Result<void>();

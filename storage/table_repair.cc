@@ -5,8 +5,11 @@
 #include <boost/multiprecision/cpp_int.hpp>
 #include <rocksdb/convenience.h>
 #include <rocksdb/sst_file_reader.h>
+#include <rocksdb/sst_file_writer.h>
+#include <rocksdb/version.h>
 
 #include <algorithm>
+#include <filesystem>
 #include <memory>
 #include <string>
 #include <tuple>
@@ -21,10 +24,13 @@ using KeyNumber = boost::multiprecision::uint256_t;
 
 constexpr std::size_t kRewriteBatchBytes = 4 << 20;
 constexpr int kCompactionPollMicroseconds = 100'000;
+constexpr const char* kCopiesFolder = "repair";
 
 Result<void> repair_result(const rocksdb::Status& status) {
     if (status.ok()) return {};
-    return Error{ErrorKind::io, "a damaged table cannot be repaired: " + status.ToString()};
+    return Error{
+        status.IsNoSpace() ? ErrorKind::no_space : ErrorKind::io,
+        "a damaged table cannot be repaired: " + status.ToString()};
 }
 
 Path path_of(const LiveTable& table) { return Path(table.directory) / table.relative_filename; }
@@ -91,30 +97,39 @@ std::unique_ptr<rocksdb::Iterator> skip_damage(rocksdb::SstFileReader& table, st
     return entries;
 }
 
-/// Writes the readable entries of the table to the database again.
-Result<void> rewrite_table(const TableRepair& repair, const LiveTable& table) {
+using TakeEntry = std::function<rocksdb::Status(const rocksdb::Slice&, const rocksdb::Slice&)>;
+
+/// Passes the keys and values that can be read, in order.
+Result<void> read_table(const LiveTable& table, const TakeEntry& take) {
     rocksdb::SstFileReader reader{rocksdb::Options()};
     const rocksdb::Status opened = reader.Open(path_of(table).string());
     if (opened.IsCorruption() || opened.IsPathNotFound()) return {};
     LVT_TRY(repair_result(opened));
     std::unique_ptr<rocksdb::Iterator> entries = entries_of(reader);
-    rocksdb::WriteOptions write_options;
-    write_options.disableWAL = true;
-    rocksdb::WriteBatch batch;
     std::string key = table.smallestkey;
     for (entries->SeekToFirst(); entries; entries = skip_damage(reader, key)) {
         for (; entries->Valid(); entries->Next()) {
             key = entries->key().ToString();
-            LVT_TRY(repair_result(batch.Put(repair.family, key, entries->value())));
-            if (batch.GetDataSize() < kRewriteBatchBytes) continue;
-            LVT_TRY(repair_result(repair.db.Write(write_options, &batch)));
-            batch.Clear();
+            LVT_TRY(repair_result(take(key, entries->value())));
         }
-        if (entries->status().IsCorruption()) continue;
-        LVT_TRY(repair_result(entries->status()));
-        break;
+        if (!entries->status().IsCorruption()) return repair_result(entries->status());
     }
-    return repair_result(repair.db.Write(write_options, &batch));
+    return {};
+}
+
+/// Writes the readable entries of the table to the database again.
+Result<void> rewrite_table(const TableRepair& repair, const LiveTable& table) {
+    rocksdb::WriteOptions options;
+    options.disableWAL = true;
+    rocksdb::WriteBatch batch;
+    LVT_TRY(read_table(table, [&](const rocksdb::Slice& key, const rocksdb::Slice& value) {
+        rocksdb::Status status = batch.Put(repair.family, key, value);
+        if (!status.ok() || batch.GetDataSize() < kRewriteBatchBytes) return status;
+        status = repair.db.Write(options, &batch);
+        batch.Clear();
+        return status;
+    }));
+    return repair_result(repair.db.Write(options, &batch));
 }
 
 /// Above level 0, RocksDB deletes all tables within a key range together.
@@ -131,15 +146,94 @@ Result<void> replace_range(
     return repair_result(rocksdb::DeleteFilesInRange(&repair.db, repair.family, &first, &last));
 }
 
+#if ROCKSDB_MAJOR < 10
+
 /// RocksDB deletes a table of level 0 only if it is the oldest one and all other levels are empty.
-Result<void> replace_oldest(const TableRepair& repair, const std::vector<LiveTable>& tables) {
+/// So each call replaces the oldest table.
+Result<void> free_level_0(const TableRepair& repair, const LiveTable& /*damaged*/) {
+    const std::vector<LiveTable> tables = idle_tables(repair);
     const LiveTable& oldest = *std::ranges::min_element(tables, {}, [](const LiveTable& table) {
         return std::tuple(-table.level, table.largest_seqno);
     });
     LVT_TRY(rewrite_table(repair, oldest));
     LVT_TRY(repair_result(repair.flush()));
+#if ROCKSDB_MAJOR == 9 && ROCKSDB_MINOR >= 11
+    return repair_result(repair.db.DEPRECATED_DeleteFile(oldest.name));
+#else
     return repair_result(repair.db.DeleteFile(oldest.name));
+#endif
 }
+
+#else
+
+/// The keys of these tables lie between `first` and `last`, and no other table has a key there.
+struct OverlappingTables {
+    std::vector<LiveTable> tables;
+    std::string first;
+    std::string last;
+};
+
+/// Returns the smallest such group that contains `key`, with the deepest level first.
+OverlappingTables tables_around(std::vector<LiveTable> tables, const std::string& key) {
+    std::ranges::sort(tables, {}, &LiveTable::smallestkey);
+    OverlappingTables group;
+    for (LiveTable& table : tables) {
+        if (group.tables.empty() || table.smallestkey > group.last) {
+            if (table.smallestkey > key) break;
+            group = {{}, table.smallestkey, table.largestkey};
+        }
+        group.last = std::max(group.last, table.largestkey);
+        group.tables.push_back(std::move(table));
+    }
+    // RocksDB ingests a table above those that precede and overlap it.
+    std::ranges::stable_sort(group.tables, std::greater(), &LiveTable::level);
+    return group;
+}
+
+/// Copies what is readable into new tables in `folder`, which then replace their originals at once.
+Result<void> replace_around(const TableRepair& repair, const std::string& key, const Path& folder) {
+    const std::lock_guard no_writes(repair.writing);
+    LVT_TRY(repair_result(repair.flush()));
+    LVT_TRY(repair_result(repair.db.GetEnv()->CreateDirIfMissing(folder.string())));
+    rocksdb::IngestExternalFileArg replacement;
+    replacement.column_family = repair.family;
+    replacement.options.move_files = true;
+    replacement.options.snapshot_consistency = false;
+    const auto [tables, first, last] = tables_around(idle_tables(repair), key);
+    // RocksDB leaves open whether the range includes its limit, so the limit is no key.
+    const std::string limit = last + '\0';
+    replacement.atomic_replace_range.emplace(rocksdb::Slice(first), rocksdb::Slice(limit));
+    rocksdb::SstFileWriter writer({}, repair.db.GetOptions(repair.family), repair.family);
+    for (const LiveTable& table : tables) {
+        if (repair.stopping) return repair_result(rocksdb::Status::ShutdownInProgress());
+        const std::string copy = (folder / table.relative_filename).string();
+        LVT_TRY(repair_result(writer.Open(copy)));
+        bool is_empty = true;
+        LVT_TRY(read_table(table, [&](const rocksdb::Slice& key, const rocksdb::Slice& value) {
+            is_empty = false;
+            return writer.Put(key, value);
+        }));
+        if (is_empty && (&table != &tables.back() || !replacement.external_files.empty())) continue;
+        // RocksDB requires a table with an entry even if nothing is left.
+        if (is_empty) LVT_TRY(repair_result(writer.Delete(table.smallestkey)));
+        LVT_TRY(repair_result(writer.Finish()));
+        replacement.external_files.push_back(copy);
+    }
+    LVT_TRY(repair_result(repair.db.IngestExternalFiles({replacement})));
+    // This pair of calls deletes the originals, which would otherwise stay until the next flush.
+    LVT_TRY(repair_result(repair.db.DisableFileDeletions()));
+    return repair_result(repair.db.EnableFileDeletions());
+}
+
+/// RocksDB 10 deletes a table of level 0 only together with all tables that overlap it.
+Result<void> free_level_0(const TableRepair& repair, const LiveTable& damaged) {
+    const Path directory = damaged.directory;
+    Result<void> replaced = replace_around(repair, damaged.smallestkey, directory / kCopiesFolder);
+    remove_repair_copies(directory);
+    return replaced;
+}
+
+#endif
 
 Result<void> replace_table(const TableRepair& repair, std::uint64_t number) {
     for (;;) {
@@ -147,11 +241,16 @@ Result<void> replace_table(const TableRepair& repair, std::uint64_t number) {
         const auto damaged = std::ranges::find(tables, number, &LiveTable::file_number);
         if (damaged == tables.end()) return {};
         if (damaged->level > 0) return replace_range(repair, tables, *damaged);
-        LVT_TRY(replace_oldest(repair, tables));
+        LVT_TRY(free_level_0(repair, *damaged));
     }
 }
 
 }  // namespace
+
+void remove_repair_copies(const std::filesystem::path& directory) {
+    std::error_code ignored;
+    std::filesystem::remove_all(directory / kCopiesFolder, ignored);
+}
 
 Result<void> repair_tables(const TableRepair& repair) {
     std::vector<std::uint64_t> damaged;

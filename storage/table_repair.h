@@ -7,7 +7,9 @@
 #include <rocksdb/db.h>
 
 #include <atomic>
+#include <filesystem>
 #include <functional>
+#include <mutex>
 
 namespace lvt::storage {
 
@@ -17,6 +19,8 @@ struct TableRepair {
     rocksdb::ColumnFamilyHandle* family = nullptr;
     /// Makes all writes durable.
     std::function<rocksdb::Status()> flush;
+    /// A thread holds this mutex while it writes to the database.
+    std::mutex& writing;
     /// The repair ends early when this is set.
     const std::atomic<bool>& stopping;
     /// The log may be null.
@@ -26,5 +30,9 @@ struct TableRepair {
 /// Verifies every table of the column family. It writes the readable entries of a damaged table
 /// again and deletes the table. Requires that no new compaction starts meanwhile.
 [[nodiscard]] Result<void> repair_tables(const TableRepair& repair);
+
+/// Removes what an interrupted repair has left in the directory of a database. This must precede
+/// the next repair, because the copies may be links to tables that are in use.
+void remove_repair_copies(const std::filesystem::path& directory);
 
 }  // namespace lvt::storage

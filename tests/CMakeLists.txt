@@ -1,4 +1,3 @@
-find_package(GTest REQUIRED)
 include(GoogleTest)
 include(${CMAKE_CURRENT_SOURCE_DIR}/runner/register.cmake)
 include(${CMAKE_CURRENT_SOURCE_DIR}/fuzz/leveret_fuzz.cmake)

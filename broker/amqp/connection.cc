@@ -377,6 +377,9 @@ bool Connection::has_unacked() const {
 }
 
 void Connection::on_deadline() {
+    // The client has done its part, and would take a closed socket for a wrong password.
+    if (state_ == State::authenticating || state_ == State::opening)
+        return refuse_login("the handshake timed out before the broker had decided", true);
     // One that has said nothing at all is a probe.
     if (state_ < State::running && session_.stats->recv_oct > 0)
         log(LogLevel::warning, "handshake timed out");

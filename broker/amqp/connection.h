@@ -111,7 +111,7 @@ private:
     void apply_renewal(const LoginDecided& decided);
     void apply(const VhostOpened& opened);
     void refuse_handshake(const amqp::AmqpError& error);
-    void refuse_login(ByteView reason);
+    void refuse_login(ByteView reason, bool is_unavailable = false);
 
     // connection_effects.cc
     void apply(const GotMessage& got);

@@ -65,6 +65,9 @@ AmqpError out_of_order(const char* method) {
         ReplyCode::channel_error, fmt::format("unexpected method {} in the handshake", method)};
 }
 
+/// Clients connect again after this code, whereas many give up after access_refused.
+AmqpError unavailable_login() { return {ReplyCode::connection_forced, Bytes(kLoginUnavailable)}; }
+
 AmqpError renewal_error(const char* text) {
     using Method = amqp::ConnectionUpdateSecret;
     return {ReplyCode::not_allowed, text, Method::kClassId, Method::kMethodId};
@@ -176,7 +179,8 @@ void Connection::apply_renewal(const LoginDecided& decided) {
                 "new secret of user '{}' refused: {}",
                 log_text(session_.core.user()),
                 *decided.reason));
-        return fail(renewal_error("Secret update failed"));
+        return fail(
+            decided.is_unavailable ? unavailable_login() : renewal_error("Secret update failed"));
     }
     if (state_ == State::running) send(amqp::ConnectionUpdateSecretOk{});
 }
@@ -184,7 +188,7 @@ void Connection::apply_renewal(const LoginDecided& decided) {
 void Connection::apply(const LoginDecided& decided) {
     if (std::exchange(is_renewing_, false)) return apply_renewal(decided);
     if (state_ != State::authenticating) return;
-    if (!decided.accepted) return refuse_login(*decided.reason);
+    if (!decided.accepted) return refuse_login(*decided.reason, decided.is_unavailable);
     is_renewable_ = decided.is_renewable;
     const SessionOptions& options = session_.options;
     session_.send(
@@ -193,22 +197,23 @@ void Connection::apply(const LoginDecided& decided) {
     resume();
 }
 
-void Connection::refuse_login(ByteView reason) {
+void Connection::refuse_login(ByteView reason, bool is_unavailable) {
     log(LogLevel::warning,
         fmt::format(
             "login of user '{}' by {} refused: {}",
             log_text(loggable_user(session_.core.user())),
             mechanism_,
             reason));
-    if (!session_.capabilities.authentication_failure_close)
+    if (!session_.capabilities.authentication_failure_close && !is_unavailable)
         return end_after(session_.options.login_failure_delay);
     close_in_core();
-    const AmqpError error{
+    const AmqpError refusal{
         ReplyCode::access_refused,
         fmt::format(
             "Login was refused using authentication mechanism {}. For details see the broker "
             "logfile.",
             mechanism_)};
+    const AmqpError error = is_unavailable ? unavailable_login() : refusal;
     amqp::ConnectionClose close;
     close.reply_code = static_cast<std::uint16_t>(error.code);
     close.reply_text = error.reply_text();

@@ -4,6 +4,7 @@
 #include "broker/amqp_client/endpoint_context.h"
 #include "broker/amqp_client/link_uri.h"
 #include "protocol/amqp/method.h"
+#include "protocol/base/assert.h"
 
 #include <functional>
 #include <memory>
@@ -21,6 +22,12 @@ struct EndpointError {
     /// It is false if only a channel was closed.
     bool of_connection = true;
 };
+
+/// Boost calls this if a result with this error is read as a value.
+[[noreturn]] inline void throw_exception_from_error(
+    const EndpointError& error, const boost::source_location& at) {
+    fail_assertion(error.text.c_str(), at.file_name(), static_cast<int>(at.line()));
+}
 
 struct CarriedMessage {
     Bytes exchange;

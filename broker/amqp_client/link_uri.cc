@@ -3,6 +3,7 @@
 #include "protocol/base/log_text.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 

@@ -6,6 +6,7 @@ add_library(leveret_app STATIC
     application_opening.cc
     application_stop.cc
     broker.cc
+    broker_operations.cc
     embedding.cc
     test_broker/api_checks.cc
     test_broker/api_relay.cc
@@ -54,7 +55,7 @@ leveret_cold(leveret_app)
 
 # The C interface. The tests link it directly, so that it also runs under the sanitizers.
 add_library(leveret_c_interface OBJECT EXCLUDE_FROM_ALL
-    library/c_client.cc library/c_interface.cc library/c_values.cc)
+    library/c_client.cc library/c_interface.cc library/c_operations.cc library/c_values.cc)
 leveret_optional(leveret_c_interface KIT)
 leveret_optimise_less(leveret_c_interface)
 target_link_libraries(leveret_c_interface PRIVATE leveret_app leveret_config leveret_warnings)
@@ -88,7 +89,8 @@ if(LEVERET_SHARED)
     install(TARGETS leveret_c EXPORT leveret-shared LIBRARY OPTIONAL COMPONENT development)
     file(RELATIVE_PATH pkg_config_to_prefix /prefix/${CMAKE_INSTALL_LIBDIR}/pkgconfig /prefix)
     configure_file(cmake/leveret.pc.in ${PROJECT_BINARY_DIR}/leveret.pc @ONLY)
-    install(FILES ${PROJECT_BINARY_DIR}/leveret.pc
+    configure_file(cmake/leveret++.pc.in ${PROJECT_BINARY_DIR}/leveret++.pc @ONLY)
+    install(FILES ${PROJECT_BINARY_DIR}/leveret.pc ${PROJECT_BINARY_DIR}/leveret++.pc
         DESTINATION ${CMAKE_INSTALL_LIBDIR}/pkgconfig COMPONENT development)
 else()
     add_library(leveret::leveret ALIAS leveret_app)
@@ -99,7 +101,6 @@ if(NOT LEVERET_PROGRAM)
 endif()
 
 # The executable's log sink; spdlog stays out of the library (an embedded broker has its host's log).
-find_package(spdlog REQUIRED)
 leveret_library(leveret_spdlog COLD
     SOURCES process/log_file.cc process/spdlog_sink.cc
     LIBRARIES leveret_config spdlog::spdlog)

@@ -131,7 +131,7 @@ Result<void> Application::open_control() {
     const ApplicationOptions& options = node_.options;
     const std::filesystem::path& directory =
         options.control_socket ? node_.config.data_dir : options.control_directory;
-    if (directory.empty()) return {};
+    if (directory.empty() && !options.is_embedded) return {};
     ControlHooks hooks;
     hooks.on_stop_requested = options.on_stop_requested;
     hooks.stop_app = [this](std::function<void()> done) { stop_app(std::move(done)); };
@@ -172,6 +172,18 @@ Result<void> Application::open_control() {
     if (control.has_error()) return control.error();
     node_.control = std::move(*control);
     return {};
+}
+
+bool Application::is_running() const {
+    const std::lock_guard lock(mutex_);
+    return running_ && !failed_;
+}
+
+void Application::control(std::string verb, boost::json::object args, ControlHandler::Done done) {
+    node_.thread->loop().post(
+        [this, verb = std::move(verb), args = std::move(args), done = std::move(done)] {
+            node_.control->run(verb, args, done);
+        });
 }
 
 void Application::run() {

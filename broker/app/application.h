@@ -38,6 +38,11 @@ public:
     NodeDescription describe() const { return node_.describe(); }
     /// Returns true once the node has failed for good.
     bool failed() const;
+    /// Returns false once the node has failed, or has begun to stop.
+    bool is_running() const;
+    /// Runs a verb of the control socket in an embedded node. Any thread may call it. `done` runs
+    /// on the core's thread, or never if the node stops first.
+    void control(std::string verb, boost::json::object args, ControlHandler::Done done);
 
 private:
     explicit Application(ApplicationOptions options);

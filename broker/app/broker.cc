@@ -1,11 +1,11 @@
 // The embedding API over Application.
 #include "leveret/broker.h"
 
-#include "broker/app/application.h"
-#include "broker/app/embedding.h"
 #include "broker/app/feature_list.h"
+#include "broker/app/running_broker.h"
 #include "broker/config/load/load_config.h"
 #include "leveret/client.h"
+#include "storage/process_exit.h"
 
 #include <algorithm>
 #include <condition_variable>
@@ -53,20 +53,95 @@ void limit_memory(lvt::broker::ConfigSources& sources, std::uint64_t bytes) {
     sources.set.emplace_back("vm_memory_high_watermark.absolute", std::to_string(bytes));
 }
 
+/// It is set while the thread runs BrokerOptions::log or on_fatal.
+thread_local bool is_in_host_callback = false;
+
+template <class... Arguments>
+std::function<void(Arguments...)> marked_as_callback(std::function<void(Arguments...)> callback) {
+    if (!callback) return nullptr;
+    return [callback = std::move(callback)](Arguments... arguments) {
+        struct Mark {
+            const bool outer = std::exchange(is_in_host_callback, true);
+            ~Mark() { is_in_host_callback = outer; }
+        } const mark;
+        callback(std::move(arguments)...);
+    };
+}
+
+/// Lists the brokers that have a data directory, so that exit() can stop them in time.
+class DurableBrokers {
+public:
+    /// The object is never destroyed, since a global Broker may outlive any other static.
+    static DurableBrokers& instance() {
+        static auto* const brokers = new DurableBrokers;
+        return *brokers;
+    }
+
+    void add(const void* broker, std::function<void()> stop) {
+        lvt::storage::set_exit_closer([] { instance().stop_all(); });
+        const std::lock_guard lock(mutex_);
+        stops_.emplace(broker, std::move(stop));
+    }
+    void remove(const void* broker) {
+        const std::lock_guard lock(mutex_);
+        stops_.erase(broker);
+    }
+
+private:
+    void stop_all() {
+        // A broker's thread cannot wait for itself.
+        if (is_in_host_callback) return;
+        const std::lock_guard lock(mutex_);
+        for (const auto& [broker, stop] : stops_) stop();
+    }
+
+    std::mutex mutex_;
+    std::map<const void*, std::function<void()>> stops_;  // guarded by mutex_
+};
+
+/// The host may change its working directory while the broker runs, and reads these files again.
+void make_paths_absolute(std::vector<std::pair<std::string, std::string>>& settings) {
+    for (auto& [key, value] : settings) {
+        const bool is_path =
+            key == "data_dir" || key.ends_with("certfile") || key.ends_with("keyfile");
+        std::error_code error;
+        if (!is_path || value.empty() ||
+            !(key == "data_dir" || std::filesystem::exists(value, error)))
+            continue;
+        if (const auto absolute = std::filesystem::absolute(value, error); !error) value = absolute;
+    }
+}
+
+/// An empty path is often a variable that is not set, so a program without a log is told too.
+void warn_of_empty_data_dir(const LogSink& log) {
+    constexpr const char* kWarning =
+        "data_dir is empty, so this broker keeps all messages in memory, even persistent ones";
+    if (log) return log(LogLevel::warning, kWarning);
+    static_cast<void>(std::fprintf(stderr, "leveret: %s\n", kWarning));
+}
+
 }  // namespace
 
-struct Broker::Running {
-    Running() = default;
-    ~Running() { owner.abandon_in_child(application); }
-    Running(const Running&) = delete;
-    Running& operator=(const Running&) = delete;
+Broker::Running::~Running() {
+    stop();
+    if (owner.is_current()) DurableBrokers::instance().remove(this);
+    owner.abandon_in_child(application);
+}
 
-    lvt::broker::OwningProcess owner;
-    std::unique_ptr<lvt::broker::HostLogSink> host_log;
-    lvt::SystemClock clock;
-    std::unique_ptr<lvt::broker::RecentLog> log;
-    std::unique_ptr<lvt::broker::Application> application;
-};
+void Broker::Running::stop() {
+    if (!application || !owner.is_current()) return;
+    const std::lock_guard lock(stop_mutex);
+    application->stop();
+}
+
+Result<void> Broker::Running::check_may_wait() const {
+    if (!owner.is_current())
+        return Error{"the broker belongs to the parent process", ErrorCode::closed};
+    if (is_in_host_callback)
+        return Error{
+            "a call that waits is not allowed on the broker's own thread", ErrorCode::invalid};
+    return {};
+}
 
 Result<Broker> Broker::start(BrokerOptions options) {
     lvt::broker::install_built_in_features();
@@ -77,25 +152,38 @@ Result<Broker> Broker::start(BrokerOptions options) {
     for (const auto& [key, value] : options.settings) sources.set.emplace_back(key, value);
     if (!options.listen) sources.set.emplace_back("listeners.tcp", "none");
     if (options.data_dir) sources.set.emplace_back("data_dir", options.data_dir->string());
+    make_paths_absolute(sources.set);
     lvt::Result<lvt::broker::Config> config = lvt::broker::load_config(sources);
     if (config.has_error()) return Error{config.error().message};
+    const bool is_durable = !config->data_dir.empty();
+    if (options.control_socket && !is_durable)
+        return Error{"control_socket needs data_dir", ErrorCode::invalid};
+    if (!is_durable && (options.data_dir || options.settings.contains("data_dir")))
+        warn_of_empty_data_dir(options.log);
 
     auto running = std::make_unique<Running>();
-    running->host_log = std::make_unique<lvt::broker::HostLogSink>(std::move(options.log));
+    running->host_log =
+        std::make_unique<lvt::broker::HostLogSink>(marked_as_callback(std::move(options.log)));
     running->log = std::make_unique<lvt::broker::RecentLog>(*running->host_log, running->clock);
+    for (const std::string& line : config->warnings)
+        running->log->write(lvt::LogLevel::warning, line);
     lvt::broker::ApplicationOptions application;
     application.config = std::move(*config);
     application.log = running->log.get();
     application.is_embedded = true;
+    application.control_socket = options.control_socket;
     const auto decision = std::make_shared<Decision>();
     application.on_ready = [decision] { decision->ready(); };
-    application.on_fatal = [decision, on_fatal = std::move(options.on_fatal)](lvt::Error error) {
-        decision->failed(error.message);
-        if (on_fatal) on_fatal(Error{std::move(error.message)});
-    };
+    application.on_fatal =
+        [decision, on_fatal = marked_as_callback(std::move(options.on_fatal))](lvt::Error error) {
+            decision->failed(error.message);
+            if (on_fatal) on_fatal(Error{std::move(error.message)});
+        };
     auto started = lvt::broker::Application::start(application);
     if (started.has_error()) return Error{started.error().message};
     running->application = std::move(*started);
+    if (is_durable)
+        DurableBrokers::instance().add(running.get(), [&one = *running] { one.stop(); });
     // A node of a cluster takes its time.
     if (const auto why = decision->wait()) return Error{*why};
     return Broker(std::move(running));
@@ -113,6 +201,8 @@ std::uint16_t Broker::port() const {
     return listeners.empty() ? 0 : listeners.front()->port();
 }
 
+bool Broker::is_durable() const { return !running_->application->config().data_dir.empty(); }
+
 Result<Client> Broker::connect() { return connect({}); }
 
 Result<Client> Broker::connect(const ClientOptions& options) {
@@ -122,7 +212,7 @@ Result<Client> Broker::connect(const ClientOptions& options) {
 }
 
 void Broker::stop() {
-    if (running_ && running_->owner.is_current()) running_->application->stop();
+    if (running_) running_->stop();
 }
 
 }  // namespace leveret

@@ -33,6 +33,21 @@ struct AccessQuestion {
     auto operator<=>(const AccessQuestion&) const = default;
 };
 
+/// These words are part of each AccessAnswer::error, as in RabbitMQ.
+inline constexpr ByteView kBackendFailed = "returned an error";
+
+/// Returns true if a word of the client ID is a wildcard in a binding key. A rule about topics must
+/// not use such an ID: the client "*" would be allowed to subscribe to the topics of all others.
+constexpr bool has_wildcard_word(ByteView client_id) {
+    for (;;) {
+        const std::size_t dot = client_id.find('.');
+        const ByteView word = client_id.substr(0, dot);
+        if (word == "*" || word == "#") return true;
+        if (dot == ByteView::npos) return false;
+        client_id.remove_prefix(dot + 1);
+    }
+}
+
 struct AccessAnswer {
     bool allowed = false;
     /// If the backend has failed, this clause ends the refusal that the client gets.

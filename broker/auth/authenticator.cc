@@ -35,7 +35,7 @@ std::shared_ptr<LoginBackend> internal_backend(std::function<const Bytes*(ByteVi
 struct Authenticator::Pending {
     LoginAttempt attempt;
     LoginDone done;
-    Bytes refusals;
+    LoginResult refusal;
 };
 
 void Authenticator::check(LoginAttempt attempt, LoginDone done) {
@@ -45,11 +45,13 @@ void Authenticator::check(LoginAttempt attempt, LoginDone done) {
 void Authenticator::ask_backend(const std::shared_ptr<Pending>& pending, std::size_t index) {
     const LoginBackends& chain =
         pending->attempt.over_http && !http_backends_.empty() ? http_backends_ : backends_;
-    if (index == chain.size()) return pending->done({std::nullopt, pending->refusals});
+    if (index == chain.size()) return pending->done(pending->refusal);
     chain[index]->check(pending->attempt, [this, pending, index](LoginResult result) {
         if (result.principal)
             return pending->done(admit(std::move(*result.principal), pending->attempt.loopback));
-        pending->refusals.append(index > 0 ? "; " : "").append(result.refusal);
+        LoginResult& all = pending->refusal;
+        all.refusal.append(index > 0 ? "; " : "").append(result.refusal);
+        all.is_unavailable = all.is_unavailable || result.is_unavailable;
         ask_backend(pending, index + 1);
     });
 }

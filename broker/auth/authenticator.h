@@ -49,7 +49,7 @@ public:
     LoginBackends& http_backends() { return http_backends_; }
 
     /// The first backend that accepts the login decides. If none does, the refusal lists the reasons
-    /// of all.
+    /// of all, and is unavailable if one of them was.
     void check(LoginAttempt attempt, LoginDone done);
 
 private:

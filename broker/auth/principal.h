@@ -40,13 +40,21 @@ struct LoginAttempt {
     bool is_token = false;
     /// The login is for the HTTP API or the metrics, which may have their own chain of backends.
     bool over_http = false;
+    /// Only an MQTT client names these two at its login.
+    Bytes client_id = {};
+    Bytes vhost = {};
 };
+
+/// A client gets this text with a refusal that LoginResult::is_unavailable.
+inline constexpr ByteView kLoginUnavailable = "the login cannot be checked now, try again later";
 
 struct LoginResult {
     /// It is empty if the login is refused.
     std::optional<Principal> principal;
     /// This reason is for the log and the operator. It must not contain a secret.
     Bytes refusal = {};
+    /// A backend could not check the credentials, so they may be right.
+    bool is_unavailable = false;
 };
 
 }  // namespace lvt::broker

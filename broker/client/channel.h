@@ -27,12 +27,18 @@ public:
     Channel(Transport& transport, std::uint16_t number) : transport_(&transport), number_(number) {}
 
     bool is_open() const { return is_open_; }
+    /// Returns true while something waits to be sent after the reply to a tx.commit.
+    bool has_unsent() const { return is_open() && !unsent_.empty(); }
 
     /// `on_reply` may be empty. It gets the error if the channel is lost first, and is not called
     /// after close().
     void call(amqp::Method method, OnReply on_reply = {});
     void publish(const Outgoing& message);
     void settle(std::uint64_t tag, Verdict verdict);
+    /// See Transport::withdraw(). It may also be called within Events::on_lost.
+    bool withdraw(std::optional<std::uint64_t> first_tag) {
+        return transport_->withdraw(number_, first_tag);
+    }
     void close();
 
     // The engine calls these two.
@@ -44,10 +50,16 @@ public:
     Events events;
 
 private:
+    void send(amqp::Method method);
+    bool must_wait() const { return is_committing_ || !unsent_.empty(); }
+
     Transport* const transport_;
     const std::uint16_t number_;
     std::atomic<bool> is_open_ = true;
     std::deque<OnReply> calls_;
+    /// RabbitMQ closes the connection for anything that arrives between tx.commit and its reply.
+    bool is_committing_ = false;
+    std::deque<std::function<void()>> unsent_;
 };
 
 using ChannelPtr = std::shared_ptr<Channel>;

@@ -69,8 +69,13 @@ std::function<void(Result<T>)> on_executor(
     ClientState& client, std::function<void(Result<T>)> callback) {
     return [&client, callback = std::move(callback)](Result<T> result) mutable {
         auto shared = std::make_shared<Result<T>>(std::move(result));
+        if constexpr (std::is_void_v<T>)
+            if (!*shared) client.note_untold({shared, &shared->error()});
         client.call_back([callback = std::exchange(callback, nullptr), shared = std::move(shared)] {
-            callback(std::move(*shared));
+            if constexpr (std::is_void_v<T>)
+                callback(*shared);
+            else
+                callback(std::move(*shared));
         });
     };
 }
@@ -115,6 +120,11 @@ Result<void> Client::close() {
     // Destroying a handler may destroy this object.
     const auto state = state_;
     return state ? state->close() : Result<void>();
+}
+
+Result<void> Client::close(std::chrono::milliseconds limit) {
+    const auto state = state_;
+    return state ? state->close(limit) : Result<void>();
 }
 
 Result<QueueInfo> Client::declare_queue(std::string_view name, const QueueOptions& options) {

@@ -25,6 +25,10 @@ unsigned count_forks() {
     return forks.load(std::memory_order_relaxed);
 }
 
+/// flush() stops waiting for callbacks that make no progress for this long, since they may need a
+/// lock that its caller holds.
+constexpr Milliseconds kCallbackWaitMax{1000};
+
 Error forked_error() { return {"the client belongs to the parent process", ErrorCode::closed}; }
 
 /// A task for the host's executor. Whoever claims it first may run it.
@@ -66,6 +70,8 @@ Result<leveret::Client> start_client(std::unique_ptr<Host> host, leveret::Client
     if (options.timeout <= Milliseconds(0)) return invalid("the timeout must be positive");
     if (options.max_unconfirmed == 0 || options.max_unconfirmed_bytes == 0)
         return invalid("the limits of unconfirmed messages must not be 0");
+    if (options.connect_in_background && !options.reconnect)
+        return invalid("connect_in_background needs reconnect");
     options.timeout = std::min(options.timeout, kWaitMax);
     const auto state = std::make_shared<ClientState>(std::move(host), std::move(options));
     leveret::Client client = Access::client(state);
@@ -75,14 +81,17 @@ Result<leveret::Client> start_client(std::unique_ptr<Host> host, leveret::Client
 
 ClientState::ClientState(std::unique_ptr<Host> host, leveret::ClientOptions options)
     : executor_(std::exchange(options.executor, nullptr)),
-      on_error_(
-          std::make_shared<decltype(options.on_error)>(std::exchange(options.on_error, nullptr))),
+      listeners_(std::make_shared<Listeners>(Listeners{
+          std::exchange(options.on_error, nullptr),
+          std::exchange(options.on_connected, nullptr),
+          std::exchange(options.on_disconnected, nullptr)})),
       options_(std::move(options)),
       fork_count_(count_forks()),
       host_(std::move(host)),
       engine_(
           *host_, options_,
           {.on_error = [this](const Error& error) { report(error); },
+           .on_connection = [this](const auto& loss) { on_connection(loss); },
            .on_end = [this](const Error& error) { on_end(error); }}) {}
 
 void ClientState::on_end(const Error& error) {
@@ -118,16 +127,9 @@ void ClientState::on_host_gone() {
     drain();
 }
 
-Result<void> ClientState::post(std::function<void()> task) {
-    if (is_forked()) return forked_error();
-    const std::lock_guard lock(mutex_);
-    if (ending_) return *ending_;
-    enqueue(std::move(task));
-    return {};
-}
-
-void ClientState::enqueue(Work work) {
-    mailbox_.push_back(std::move(work));
+template <class Item>
+void ClientState::enqueue(Item&& work) {
+    mailbox_.emplace_back(std::forward<Item>(work));
     // The lock keeps the loop from going away.
     if (mailbox_.size() == 1) {
         host_->loop().post([weak = weak_from_this()] {
@@ -137,6 +139,14 @@ void ClientState::enqueue(Work work) {
             self->host_->flush();
         });
     }
+}
+
+Result<void> ClientState::post(std::function<void()> task) {
+    if (is_forked()) return forked_error();
+    const std::lock_guard lock(mutex_);
+    if (ending_) return *ending_;
+    enqueue(std::move(task));
+    return {};
 }
 
 void ClientState::drain() {
@@ -158,17 +168,17 @@ void ClientState::perform(Work& work) {
         publisher_->publish(std::move(*publication));
     } else if (auto* const settlement = std::get_if<Settlement>(&work)) {
         Received& delivery = settlement->delivery;
-        const std::shared_ptr<Source> source = delivery.source;
-        if (settlement->verdict)
-            source->settle(delivery, *settlement->verdict);
+        if (settlement->verdict == Verdict::retry)
+            start_retry(
+                engine_, std::make_unique<Received>(std::move(delivery)), settlement->delay);
         else
-            source->drop(std::make_unique<Received>(std::move(delivery)));
+            delivery.source->settle(delivery, settlement->verdict);
     } else {
         std::get<std::function<void()>>(work)();
     }
 }
 
-void ClientState::publish(leveret::Message message, leveret::WhenFull when_full, Done done) {
+void ClientState::publish(leveret::Message&& message, leveret::WhenFull when_full, Done done) {
     if (is_forked()) return done(forked_error());
     Result<Outgoing> encoded = encode(std::move(message));
     if (!encoded) return done(encoded.error());
@@ -191,20 +201,43 @@ void ClientState::publish(leveret::Message message, leveret::WhenFull when_full,
     }
     ++unconfirmed_;
     unconfirmed_bytes_ += size;
-    auto finished = [this, size, done = std::move(done)](Result<void> result) {
+    enqueue(Publication{std::move(*encoded), deadline, std::move(done)});
+}
+
+/// Publishers that wait are woken once for each batch of confirms.
+void ClientState::on_finished(std::size_t bytes) {
+    finished_bytes_ += bytes;
+    if (++finished_ > 1) return;
+    engine_.defer([weak = weak_from_this()] {
+        const auto self = weak.lock();
+        if (!self) return;
         {
-            const std::lock_guard releasing(mutex_);
-            --unconfirmed_;
-            unconfirmed_bytes_ -= size;
+            const std::lock_guard lock(self->mutex_);
+            self->unconfirmed_ -= std::exchange(self->finished_, 0);
+            self->unconfirmed_bytes_ -= std::exchange(self->finished_bytes_, 0);
         }
-        changed_.notify_all();
-        done(std::move(result));
-    };
-    enqueue(Publication{std::move(*encoded), deadline, std::move(finished)});
+        self->changed_.notify_all();
+    });
 }
 
 Result<void> ClientState::flush() {
-    return await<void>([this](Engine&, Done done) { publisher_->flush(std::move(done)); });
+    Result<void> flushed =
+        await<void>([this](Engine&, Done done) { publisher_->flush(std::move(done)); });
+    if (!flushed) return flushed;
+    for (const auto count = callbacks_.posted();
+         callbacks_.wait_for_tasks(count, kCallbackWaitMax);)
+        continue;
+    const std::lock_guard lock(executor_mutex_);
+    for (const auto& untold : untold_)
+        if (const auto error = untold.lock()) return *error;
+    return {};
+}
+
+void ClientState::note_untold(const std::shared_ptr<const Error>& error) {
+    if (is_forked()) return;
+    const std::lock_guard lock(executor_mutex_);
+    while (!untold_.empty() && untold_.front().expired()) untold_.pop_front();
+    untold_.push_back(error);
 }
 
 void ClientState::get(
@@ -227,11 +260,18 @@ void ClientState::get(
     if (!posted) convert(posted.error());
 }
 
-bool ClientState::settle(Received delivery, std::optional<Verdict> verdict) {
+bool ClientState::settle(
+    const Received& delivery, Verdict verdict, std::optional<Milliseconds> delay) {
     if (is_forked() || !delivery.source->channel->is_open()) return false;
+    // Only a retry needs the message.
+    Settlement settlement{
+        verdict == Verdict::retry ? delivery
+                                  : Received{{delivery.tag}, delivery.source, delivery.offset},
+        verdict,
+        delay};
     const std::lock_guard lock(mutex_);
     if (ending_) return false;
-    enqueue(Settlement{std::move(delivery), verdict});
+    enqueue(std::move(settlement));
     return true;
 }
 
@@ -273,6 +313,11 @@ void ClientState::run_guarded(const char* what, const std::function<void()>& cod
     } catch (const std::exception& failure) {
         report({fmt::format("{} has thrown: {}", what, failure.what())});
     } catch (...) {
+        // Python ends a thread that calls it during its exit. That unwinding must go on.
+        if (!std::current_exception()) {
+            innermost_call = call.outer;
+            throw;
+        }
         report({fmt::format("{} has thrown", what)});
     }
     innermost_call = call.outer;
@@ -284,32 +329,45 @@ bool ClientState::is_in_handler() const {
     return false;
 }
 
+std::shared_ptr<const ClientState::Listeners> ClientState::listeners() {
+    if (is_forked()) return nullptr;
+    const std::lock_guard lock(executor_mutex_);
+    return listeners_;
+}
+
 void ClientState::report(const Error& error) {
-    if (is_forked()) return;
-    std::unique_lock lock(executor_mutex_);
-    auto on_error = on_error_;
-    lock.unlock();
-    if (!on_error || !*on_error) return;
-    call_back([on_error = std::move(on_error), error] {
+    auto told = listeners();
+    if (!told || !told->on_error) return;
+    call_back([told = std::move(told), error] {
         try {
-            (*on_error)(error);
+            told->on_error(error);
         } catch (...) {
-            // Reporting this exception would call the same function again.
-            return;
+            // Reporting an exception would call the same function again.
+            if (!std::current_exception()) throw;
         }
+    });
+}
+
+void ClientState::on_connection(const std::optional<Error>& loss) {
+    auto told = listeners();
+    if (!told || (loss ? !told->on_disconnected : !told->on_connected)) return;
+    call_back([told = std::move(told), loss] {
+        loss ? told->on_disconnected(*loss) : told->on_connected();
     });
 }
 
 void ClientState::end_reports() {
     if (is_forked()) return;
-    // It is destroyed after the lock has been released.
-    decltype(on_error_) on_error;
+    // They are destroyed after the lock has been released.
+    std::shared_ptr<const Listeners> ended;
     const std::lock_guard lock(executor_mutex_);
-    on_error.swap(on_error_);
+    ended.swap(listeners_);
 }
 
-Result<void> ClientState::close() {
+Result<void> ClientState::close(std::optional<Milliseconds> limit) {
     if (is_forked()) return forked_error();
+    std::optional<Milliseconds> deadline;
+    if (limit) deadline = clock_.now().monotonic + std::clamp(*limit, Milliseconds(0), kWaitMax);
     std::vector<std::shared_ptr<Stoppable>> consumers;
     {
         const std::lock_guard lock(mutex_);
@@ -318,18 +376,30 @@ Result<void> ClientState::close() {
     }
     for (const auto& consumer : consumers) consumer->stop();
     if (Result<void> allowed = check_may_wait(); !allowed) return allowed;
-    for (const auto& consumer : consumers) consumer->finish();
-    Result<void> result = close_connection();
-    if (!is_in_handler()) callbacks_.join();
+    bool has_late_handler = false;
+    for (const auto& consumer : consumers) {
+        if (deadline && !consumer->wait_for_handler(*deadline - clock_.now().monotonic))
+            has_late_handler = true;
+        else
+            consumer->finish();
+    }
+    Result<void> result = close_connection(deadline);
+    if (deadline)
+        callbacks_.wait_for_tasks(
+            callbacks_.posted(), std::max(*deadline - clock_.now().monotonic, kLastCloseTimeout));
+    else if (!is_in_handler())
+        callbacks_.join();
+    if (has_late_handler) return Error{"a handler is still running", ErrorCode::timeout};
     return result;
 }
 
-Result<void> ClientState::close_connection() {
+Result<void> ClientState::close_connection(std::optional<Milliseconds> deadline) {
     // The host may destroy its event loop next, so the executor goes now, after the locks below.
     leveret::Executor executor;
     const std::lock_guard lock(close_mutex_);
     if (close_result_) return *close_result_;
-    close_result_ = await<void>([](Engine& engine, Done done) { engine.close(std::move(done)); });
+    close_result_ = await<void>(
+        [deadline](Engine& engine, Done done) { engine.close(deadline, std::move(done)); });
     // Work that was posted before the engine ended must have its result before the executor goes.
     {
         std::unique_lock waiting(mutex_);

@@ -20,6 +20,8 @@ public:
     virtual void stop() = 0;
     /// Requires stop(). Waits for a running handler, unless a handler or callback calls it.
     virtual void finish() = 0;
+    /// Requires stop(). Waits like finish(), but returns false if the handler outlasts `limit`.
+    virtual bool wait_for_handler(Milliseconds limit) = 0;
 };
 
 /// Any thread may use it.
@@ -28,7 +30,7 @@ public:
     ClientState(std::unique_ptr<Host> host, leveret::ClientOptions options);
 
     Result<void> connect();
-    Result<void> close();
+    Result<void> close(std::optional<Milliseconds> limit = {});
 
     /// Returns true in a forked child, which has none of the client's threads and must leave it alone.
     bool is_forked() const;
@@ -50,14 +52,16 @@ public:
     }
 
     /// `done` runs on the loop's thread, or within this call.
-    void publish(leveret::Message message, leveret::WhenFull when_full, Done done);
+    void publish(leveret::Message&& message, leveret::WhenFull when_full, Done done);
     Result<void> flush();
+    /// Until the pointer expires, flush() fails with this error of a publish.
+    void note_untold(const std::shared_ptr<const Error>& error);
     /// `done` runs on the loop's thread, or within this call.
     void get(
         std::string_view queue, Milliseconds wait,
         std::function<void(Result<std::optional<leveret::Delivery>>)> done);
-    /// Without a verdict, the delivery counts as dropped. Returns false if the engine has ended.
-    bool settle(Received delivery, std::optional<Verdict> verdict);
+    /// For Verdict::retry, see start_retry(). Returns false if the engine has ended.
+    bool settle(const Received& delivery, Verdict verdict, std::optional<Milliseconds> delay);
 
     /// Fails after close().
     Result<void> add(const std::shared_ptr<Stoppable>& consumer);
@@ -72,7 +76,7 @@ public:
     void run_guarded(const char* what, const std::function<void()>& code);
     /// Passes the error to ClientOptions::on_error.
     void report(const Error& error);
-    /// Destroys ClientOptions::on_error, since this object may outlive the client on any thread.
+    /// Destroys the callbacks of ClientOptions, since this object may outlive the client on any thread.
     void end_reports();
     /// Returns true within run_guarded().
     bool is_in_handler() const;
@@ -80,28 +84,38 @@ public:
 private:
     struct Settlement {
         Received delivery;
-        std::optional<Verdict> verdict;
+        Verdict verdict;
+        std::optional<Milliseconds> delay;
+    };
+    struct Listeners {
+        std::function<void(const Error&)> on_error;
+        std::function<void()> on_connected;
+        std::function<void(const Error&)> on_disconnected;
     };
     using Work = std::variant<std::function<void()>, Publication, Settlement>;
 
     /// Fails if the engine has ended. Otherwise the work is done, even if the engine ends first.
     Result<void> post(std::function<void()> task);
     /// Requires mutex_, and that the engine has not ended.
-    void enqueue(Work work);
+    template <class Item>
+    void enqueue(Item&& work);
     void drain();
     void perform(Work& work);
+    void on_finished(std::size_t bytes);
     void on_host_gone();
     void on_end(const Error& error);
-    Result<void> close_connection();
+    void on_connection(const std::optional<Error>& loss);
+    /// Returns null after end_reports().
+    std::shared_ptr<const Listeners> listeners();
+    Result<void> close_connection(std::optional<Milliseconds> deadline);
 
     std::mutex executor_mutex_;
-    bool has_executor_ = true;    // guarded by executor_mutex_
-    leveret::Executor executor_;  // guarded by executor_mutex_
-    /// It is null after end_reports().
-    std::shared_ptr<const std::function<void(const Error&)>>
-        on_error_;  // guarded by executor_mutex_
+    bool has_executor_ = true;                       // guarded by executor_mutex_
+    leveret::Executor executor_;                     // guarded by executor_mutex_
+    std::shared_ptr<const Listeners> listeners_;     // guarded by executor_mutex_
+    std::deque<std::weak_ptr<const Error>> untold_;  // guarded by executor_mutex_
 
-    /// It lacks the two functions above.
+    /// It lacks the functions above.
     const leveret::ClientOptions options_;
     const unsigned fork_count_;
     const SystemClock clock_{};
@@ -109,7 +123,11 @@ private:
 
     // These belong to the loop's thread.
     Engine engine_;
-    const std::shared_ptr<Publisher> publisher_ = std::make_shared<Publisher>(engine_);
+    const std::shared_ptr<Publisher> publisher_ =
+        std::make_shared<Publisher>(engine_, [this](std::size_t bytes) { on_finished(bytes); });
+    /// These messages have their result, and still count as unconfirmed.
+    std::size_t finished_ = 0;
+    std::size_t finished_bytes_ = 0;
     GetSources get_sources_;
     std::vector<Work> working_;
 

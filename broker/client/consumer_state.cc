@@ -47,6 +47,12 @@ void ConsumerState::finish() {
     release();
 }
 
+bool ConsumerState::wait_for_handler(Milliseconds limit) {
+    if (client_->is_in_handler()) return true;
+    std::unique_lock lock(mutex_);
+    return changed_.wait_for(lock, limit, [this] { return !is_running_; });
+}
+
 void ConsumerState::release() {
     leveret::Client::Handler handler;
     {
@@ -57,13 +63,13 @@ void ConsumerState::release() {
     client_->remove(*this);
 }
 
-void ConsumerState::push(std::unique_ptr<Received> delivery) {
+void ConsumerState::push(Deliveries deliveries) {
     const std::lock_guard lock(mutex_);
-    waiting_.push_back(std::move(delivery));
+    for (auto& delivery : deliveries) waiting_.push_back(std::move(delivery));
     if (!is_scheduled_) schedule();
 }
 
-std::deque<std::unique_ptr<Received>> ConsumerState::take_back() {
+Deliveries ConsumerState::take_back() {
     const std::lock_guard lock(mutex_);
     return std::exchange(waiting_, {});
 }
@@ -76,6 +82,20 @@ void ConsumerState::schedule() {
     client_->execute(worker_, task);
 }
 
+void ConsumerState::call_handler(std::unique_ptr<Received> delivery) {
+    try {
+        client_->run_guarded(
+            "a handler", [&] { handler_(Access::delivery(std::move(delivery), client_)); });
+    } catch (...) {
+        // The thread ends, so a close must not wait for it.
+        const std::lock_guard lock(mutex_);
+        is_stopped_ = true;
+        is_running_ = false;
+        changed_.notify_all();
+        throw;
+    }
+}
+
 void ConsumerState::run() {
     std::unique_lock lock(mutex_);
     if (is_stopped_) return;
@@ -84,8 +104,7 @@ void ConsumerState::run() {
         std::unique_ptr<Received> next = std::move(waiting_.front());
         waiting_.pop_front();
         lock.unlock();
-        client_->run_guarded(
-            "a handler", [&] { handler_(Access::delivery(std::move(next), client_)); });
+        call_handler(std::move(next));
         lock.lock();
     }
     if (is_stopped_) {

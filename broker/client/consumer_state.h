@@ -20,12 +20,14 @@ public:
 
     void stop() override;
     void finish() override;
-    void push(std::unique_ptr<Received> delivery) override;
-    std::deque<std::unique_ptr<Received>> take_back() override;
+    bool wait_for_handler(Milliseconds limit) override;
+    void push(Deliveries deliveries) override;
+    Deliveries take_back() override;
 
 private:
     void schedule();
     void run();
+    void call_handler(std::unique_ptr<Received> delivery);
     /// Destroys the handler, and leaves the client's list.
     void release();
 
@@ -38,10 +40,10 @@ private:
     std::condition_variable changed_;
     /// It is read without the mutex while is_running_ is set.
     leveret::Client::Handler handler_;
-    std::deque<std::unique_ptr<Received>> waiting_;  // guarded by mutex_
-    bool is_scheduled_ = false;                      // guarded by mutex_
-    bool is_running_ = false;                        // guarded by mutex_
-    bool is_stopped_ = false;                        // guarded by mutex_
+    Deliveries waiting_;         // guarded by mutex_
+    bool is_scheduled_ = false;  // guarded by mutex_
+    bool is_running_ = false;    // guarded by mutex_
+    bool is_stopped_ = false;    // guarded by mutex_
 };
 
 }  // namespace lvt::api

@@ -1,5 +1,8 @@
 // Implements the public classes that refer to received messages: Delivery, Consumer and Transaction.
 #include "broker/client/consumer_state.h"
+#include "protocol/amqp/properties.h"
+
+#include <algorithm>
 
 namespace leveret {
 
@@ -8,11 +11,10 @@ namespace {
 using lvt::api::Received;
 using lvt::api::Verdict;
 
-/// Without a verdict, the delivery counts as dropped.
-bool settle(Received* received, std::optional<Verdict> verdict) {
+bool settle(Received* received, Verdict verdict, std::optional<lvt::Milliseconds> delay = {}) {
     if (!received || !received->client) return false;
     const auto client = std::move(received->client);
-    return client->settle(*received, verdict);
+    return client->settle(*received, verdict, delay);
 }
 
 }  // namespace
@@ -25,13 +27,23 @@ Delivery& Delivery::operator=(Delivery&& other) noexcept {
     return *this;
 }
 
-Delivery::~Delivery() { settle(received_.get(), std::nullopt); }
+Delivery::~Delivery() { settle(received_.get(), Verdict::retry); }
 
 std::string_view Delivery::body() const { return received_->message->body(); }
 std::string_view Delivery::exchange() const { return received_->message->exchange(); }
 std::string_view Delivery::routing_key() const { return received_->message->routing_key(); }
 bool Delivery::redelivered() const { return received_->redelivered; }
 std::optional<std::uint64_t> Delivery::offset() const { return received_->offset; }
+
+std::uint32_t Delivery::attempts() const {
+    if (received_->offset) return received_->repeats + 1;
+    // A new message may have the header of the one from which it was copied.
+    if (!received_->redelivered) return 1;
+    const auto headers = lvt::amqp::Properties(received_->message->properties()).headers();
+    const auto field = lvt::amqp::TableView(headers.value_or("")).find("x-delivery-count");
+    const std::int64_t earlier = field ? field->integer().value_or(1) : 1;
+    return static_cast<std::uint32_t>(std::clamp<std::int64_t>(earlier, 1, INT32_MAX)) + 1;
+}
 
 Properties Delivery::properties() const {
     return lvt::api::decode_properties(received_->message->properties());
@@ -40,6 +52,11 @@ Properties Delivery::properties() const {
 bool Delivery::ack() { return settle(received_.get(), Verdict::ack); }
 bool Delivery::reject() { return settle(received_.get(), Verdict::discard); }
 bool Delivery::requeue() { return settle(received_.get(), Verdict::requeue); }
+
+bool Delivery::requeue(std::chrono::milliseconds delay) {
+    const auto bounded = std::clamp(delay, lvt::Milliseconds(0), lvt::api::kWaitMax);
+    return settle(received_.get(), Verdict::retry, bounded);
+}
 
 Consumer::Consumer(std::shared_ptr<lvt::api::ConsumerState> state) : state_(std::move(state)) {}
 Consumer::Consumer(Consumer&&) noexcept = default;

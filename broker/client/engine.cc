@@ -12,6 +12,9 @@ constexpr Milliseconds kBackoffMin{50};
 constexpr Milliseconds kBackoffMax{2000};
 constexpr Milliseconds kRestoreRetry{1000};
 constexpr std::size_t kSpareChannelsMax = 4;
+/// A failure is slow after the first time. The second is longer than an election.
+constexpr Milliseconds kSlowFailure{2000};
+constexpr Milliseconds kCutOffAfter{8000};
 
 Error closed_error() { return {"the client is closed", ErrorCode::closed}; }
 
@@ -26,11 +29,16 @@ Engine::Engine(Host& host, const leveret::ClientOptions& options, Events events)
     : host_(host),
       timeout_(options.timeout),
       reconnects_(options.reconnect),
+      connects_in_background_(options.connect_in_background),
       events_(std::move(events)) {}
 
 void Engine::connect(Done done) {
     if (ending_) return done(*ending_);
     timer_ = std::make_unique<broker::LoopTimer>(host_.loop(), [this] { on_timer(); });
+    if (connects_in_background_) {
+        dial();
+        return done({});
+    }
     connected_ = std::move(done);
     deadline_ = now() + timeout_;
     wake_at(deadline_);
@@ -66,6 +74,9 @@ void Engine::on_end(const std::optional<Error>& error) {
     } else if (std::exchange(last_failure_, cause.message) != cause.message) {
         report({cause.message, was_open ? ErrorCode::disconnected : cause.code});
     }
+    // The time of an outage does not count, since the program may wait to use a queue.
+    if (is_ready()) topology_.forget_expired(now());
+    if (is_ready()) events_.on_connection(Error{cause.message, ErrorCode::disconnected});
     drop_connection(cause);
     if (!connected_ && !reconnects_) return end({cause.message, ErrorCode::closed});
     address_ = (address_ + 1) % host_.address_count();
@@ -77,6 +88,8 @@ void Engine::drop_connection(const Error& error) {
     if (!ending_) phase_ = Phase::waiting;
     is_restoring_ = false;
     restore_at_.reset();
+    failing_since_.reset();
+    leaving_.reset();
     spare_channels_.clear();
     for (const auto& [number, channel] : std::exchange(channels_, {})) channel->end(error, true);
     transport_.reset();
@@ -94,10 +107,11 @@ void Engine::end(const Error& error) {
     if (const Done done = std::exchange(closed_, nullptr)) done(error);
 }
 
-void Engine::close(Done done) {
+void Engine::close(std::optional<Milliseconds> deadline, Done done) {
     if (ending_) return done(*ending_);
     closed_ = std::move(done);
-    deadline_ = now() + timeout_;
+    deadline_ = deadline.value_or(now() + timeout_);
+    has_close_deadline_ = deadline.has_value();
     continue_close();
 }
 
@@ -108,7 +122,9 @@ void Engine::on_idle() {
 void Engine::continue_close() {
     const bool is_late = now() >= deadline_;
     const auto is_busy = [](const auto& job) { return job->is_busy(); };
-    if (!is_late && (phase_ == Phase::closing || std::ranges::any_of(jobs_, is_busy)))
+    const auto has_unsent = [](const auto& entry) { return entry.second->has_unsent(); };
+    if (!is_late && (phase_ == Phase::closing || std::ranges::any_of(jobs_, is_busy) ||
+                     std::ranges::any_of(channels_, has_unsent)))
         return wake_at(deadline_);
     if (!is_ready()) {
         const Error error = phase_ == Phase::closing
@@ -118,11 +134,17 @@ void Engine::continue_close() {
         end(closed_error());
         return done(error);
     }
+    if (std::ranges::any_of(channels_, has_unsent)) {
+        closed_ = [done = std::move(closed_)](const Result<void>&) {
+            done(Error{"some acknowledgements were not sent in time", ErrorCode::timeout});
+        };
+    }
     phase_ = Phase::closing;
     for (const auto& job : std::exchange(jobs_, {})) job->fail(closed_error());
     for (const auto& [number, channel] : channels_) channel->end(std::nullopt, true);
     transport_->close();
-    deadline_ = now() + timeout_;
+    deadline_ =
+        has_close_deadline_ ? std::max(deadline_, now() + kLastCloseTimeout) : now() + timeout_;
     wake_at(deadline_);
 }
 
@@ -147,7 +169,28 @@ void Engine::wake_at(Milliseconds time) {
     if (timer_) timer_->arm_at_latest(time, now());
 }
 
+void Engine::defer(std::function<void()> task) {
+    if (!ending_) host_.loop().post(std::move(task));
+}
+
+void Engine::note_success() {
+    failing_since_.reset();
+    if (can_move_on()) succeeded_at_ = now();
+}
+
+void Engine::note_failure(Milliseconds begun_at, const Error& error) {
+    if (!is_ready() || !can_move_on() || !transport_->blocked_reason().empty()) return;
+    begun_at = std::max(begun_at, opened_at_);
+    if (error.code != ErrorCode::timeout && now() - begun_at < kSlowFailure) return;
+    if (!failing_since_) failing_since_ = std::max(begun_at, succeeded_at_);
+    if (now() - *failing_since_ < kCutOffAfter) return;
+    leaving_ =
+        Error{"the node seems cut off from its cluster: " + error.message, ErrorCode::disconnected};
+    wake_at(now());
+}
+
 void Engine::on_timer() {
+    if (leaving_ && is_ready()) on_end(std::exchange(leaving_, std::nullopt));
     if (connected_ && now() >= deadline_) end(timeout_error());
     if (connected_) wake_at(deadline_);
     if (phase_ == Phase::waiting) now() >= dial_at_ ? dial() : wake_at(dial_at_);
@@ -226,7 +269,7 @@ void Engine::restore_from(Topology::Entries::const_iterator next) {
 
 void Engine::on_restored() {
     is_restoring_ = false;
-    phase_ = Phase::ready;
+    if (std::exchange(phase_, Phase::ready) != Phase::ready) events_.on_connection(std::nullopt);
     if (const Done done = std::exchange(connected_, nullptr)) done({});
     advance_jobs();
 }
@@ -238,6 +281,7 @@ Channel* Engine::find(std::uint16_t number) const {
 
 void Engine::on_reply(std::uint16_t channel, const amqp::Method& reply) {
     if (Channel* const one = find(channel)) one->on_reply(reply);
+    on_idle();
 }
 
 void Engine::on_delivery(std::uint16_t channel, Incoming delivery) {
@@ -268,6 +312,7 @@ void Engine::on_closed(std::uint16_t channel, const std::optional<Error>& error)
     std::optional<Error> cause = error;
     if (cause && cause->code == ErrorCode::disconnected) cause->code = ErrorCode::other;
     closed.mapped()->end(cause, false);
+    on_idle();
 }
 
 }  // namespace lvt::api

@@ -12,6 +12,9 @@ namespace lvt::api {
 
 using Done = std::function<void(Result<void>)>;
 
+/// After the deadline of a close, the broker gets this long to confirm it.
+inline constexpr Milliseconds kLastCloseTimeout{250};
+
 /// Work that can outlast a connection, such as a call or a consumer.
 class Job : public std::enable_shared_from_this<Job> {
 public:
@@ -37,16 +40,20 @@ public:
     struct Events {
         /// It receives the errors that no call can return.
         std::function<void(const Error&)> on_error;
+        /// A connection is ready, or, with an error, one that was ready is lost.
+        std::function<void(const std::optional<Error>&)> on_connection;
         /// The engine has ended for this reason, and uses neither the host nor its loop again.
         std::function<void(const Error&)> on_end;
     };
 
     Engine(Host& host, const leveret::ClientOptions& options, Events events);
 
-    /// `done` is called when the first connection is open, or each address has failed.
+    /// `done` is called when the first connection is open, or each address has failed. With
+    /// ClientOptions::connect_in_background, it is called at once.
     void connect(Done done);
-    /// Waits for busy jobs, closes the connection, and ends.
-    void close(Done done);
+    /// Waits for busy jobs, closes the connection, and ends. Each step may take the timeout, unless
+    /// there is a `deadline` for the first.
+    void close(std::optional<Milliseconds> deadline, Done done);
     /// Fails all jobs and drops the connection.
     void end(const Error& error);
 
@@ -74,11 +81,23 @@ public:
     Milliseconds now() const { return time().monotonic; }
     Milliseconds timeout() const { return timeout_; }
     void wake_at(Milliseconds time);
+    /// Runs the task after the loop's current handler, so that it can deal with a whole batch. It
+    /// does nothing once the engine has ended.
+    void defer(std::function<void()> task);
+    /// A deferred task calls it if it has sent something.
+    void flush() { host_.flush(); }
     /// Returns an error that says what a call has been waiting for.
     Error timeout_error() const;
     /// Returns true if a call that has failed so may be repeated on the next connection.
     bool may_repeat(const Error& error) const;
     void report(const Error& error) const { events_.on_error(error); }
+
+    /// Returns true if the client would leave a node that is cut off from its cluster.
+    bool can_move_on() const { return reconnects_ && host_.address_count() > 1; }
+    /// Such a node lets everything wait and then fail. So the client tries the next address when
+    /// it has had only slow failures for some seconds.
+    void note_failure(Milliseconds begun_at, const Error& error);
+    void note_success();
 
 private:
     enum class Phase : std::uint8_t { waiting, dialling, restoring, ready, closing, ended };
@@ -107,6 +126,7 @@ private:
     Host& host_;
     const Milliseconds timeout_;
     const bool reconnects_;
+    const bool connects_in_background_;
     const Events events_;
     SystemClock clock_;
     std::unique_ptr<broker::LoopTimer> timer_;
@@ -125,6 +145,11 @@ private:
     Done closed_;
     /// It limits connect(), and each step of close().
     Milliseconds deadline_{0};
+    bool has_close_deadline_ = false;
+    Milliseconds succeeded_at_{0};
+    std::optional<Milliseconds> failing_since_;
+    /// The next timer drops the connection for this reason.
+    std::optional<Error> leaving_;
     std::size_t address_ = 0;
     /// Counts the connections that have failed, or have lasted only briefly, in a row.
     std::size_t failures_ = 0;

@@ -26,6 +26,9 @@ public:
     void settle(std::uint16_t channel, std::uint64_t tag, Verdict verdict) override {
         session().settle(channel, tag, verdict);
     }
+    bool withdraw(std::uint16_t channel, std::optional<std::uint64_t> first_tag) override {
+        return session().withdraw(channel, first_tag);
+    }
     void close_channel(std::uint16_t channel) override { session().close_channel(channel); }
     void close() override { session().close(); }
 

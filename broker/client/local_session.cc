@@ -1,5 +1,6 @@
 #include "broker/client/local_session.h"
 
+#include "broker/core/api/in_process.h"
 #include "protocol/base/log_text.h"
 
 #include <fmt/format.h>
@@ -38,7 +39,7 @@ LocalSession::LocalSession(
     login.traits.family = "amqp";
     // The number takes the place of a port, and makes the connection's name unique.
     login.peer = fmt::format("in-process:{}", core_.id().epoch);
-    login.local = "in-process:0";
+    login.local = broker::kInProcessAddress;
     login.loopback = true;
     core_.log_in(std::move(login));
     if (!link_->events) close();
@@ -113,7 +114,8 @@ void LocalSession::call(std::uint16_t number, amqp::Method method) {
 
 void LocalSession::cancel(ChannelId id, ChannelState& channel, const Bytes& tag) {
     const broker::ConsumerSlot slot = std::exchange(channel.is_consuming, false) ? channel.slot : 0;
-    core_.submit(broker::Cancel{core_.id(), id, slot, channel.delivered, tag, false, true});
+    const bool keeps = !channel.is_withdrawn;
+    core_.submit(broker::Cancel{core_.id(), id, slot, channel.delivered, tag, false, keeps});
 }
 
 void LocalSession::publish(std::uint16_t number, const Outgoing& message) {
@@ -146,6 +148,13 @@ void LocalSession::settle(std::uint16_t number, std::uint64_t tag, Verdict verdi
     core_.settle(id, {channel->slot, tag - 1, 1}, outcome, verdict == Verdict::retry);
 }
 
+bool LocalSession::withdraw(std::uint16_t number, std::optional<std::uint64_t> first_tag) {
+    ChannelState* const channel = listening(ChannelId(number));
+    if (!channel) return false;
+    if (first_tag) channel->delivered = *first_tag - 1;
+    return channel->is_withdrawn = true;
+}
+
 void LocalSession::close_channel(std::uint16_t number) {
     ChannelState* const channel = opened(number);
     const ChannelId id(number);
@@ -160,9 +169,10 @@ void LocalSession::close() {
 }
 
 void LocalSession::fail(Error error) {
-    close();
+    // The client comes first, so that it can withdraw what its handlers have not got.
     if (auto* const events = std::exchange(link_->events, nullptr))
         events->on_end(std::move(error));
+    close();
 }
 
 void LocalSession::on_socket_closed(Time) {
@@ -187,7 +197,7 @@ void LocalSession::cancel_consumer(ChannelId id, const Bytes& tag) {
 
 bool LocalSession::skip_delivery(const broker::Deliver& delivery) {
     ChannelState* const channel = listening(delivery.channel);
-    if (!channel || delivery.index != channel->delivered) return false;
+    if (!channel || channel->is_withdrawn || delivery.index != channel->delivered) return false;
     ++channel->delivered;
     core_.observe(delivery);
     return true;
@@ -201,7 +211,7 @@ std::size_t LocalSession::on_effects(std::span<broker::LaneEffect> effects, Time
 
 void LocalSession::apply(broker::Deliver& delivery) {
     ChannelState* const channel = listening(delivery.channel);
-    if (!channel) return;
+    if (!channel || channel->is_withdrawn) return;
     channel->delivered = delivery.index + 1;
     link_->events->on_delivery(
         delivery.channel.value(),
@@ -267,11 +277,14 @@ void LocalSession::apply(const broker::LoginDecided& decided) {
         const std::string text =
             fmt::format("login of user '{}' refused: {}", log_text(account_.user), *decided.reason);
         log_.log(LogLevel::warning, "connection in-process:{}: {}", core_.id().epoch, text);
-        return fail({text, ErrorCode::access_refused});
+        return fail(
+            {text, decided.is_unavailable ? ErrorCode::disconnected : ErrorCode::access_refused});
     }
     amqp::Table properties;
     properties.add_string("product", "leveret");
     if (!account_.name.empty()) properties.add_string("connection_name", account_.name);
+    if (account_.unroutable_fails_commit)
+        properties.add_bool(lvt::ShortView::asserted(broker::kUnroutableFailsCommit), true);
     core_.open_vhost({account_.vhost, std::move(properties), channel_max(), 0, 0});
 }
 

@@ -17,6 +17,7 @@ struct LocalAccount {
     Bytes user;
     /// Without a password, the user logs in as with a certificate.
     std::optional<Bytes> password;
+    bool unroutable_fails_commit = false;
 };
 
 class LocalSession;
@@ -43,6 +44,7 @@ public:
     void call(std::uint16_t number, amqp::Method method);
     void publish(std::uint16_t number, const Outgoing& message);
     void settle(std::uint16_t number, std::uint64_t tag, Verdict verdict);
+    bool withdraw(std::uint16_t number, std::optional<std::uint64_t> first_tag);
     void close_channel(std::uint16_t number);
     void close();
 
@@ -72,6 +74,8 @@ private:
         broker::ConsumerSlot slot = 0;
         broker::DeliveryIndex delivered = 0;
         bool is_consuming = false;
+        /// The program gets nothing beyond `delivered`, so the core takes the rest back.
+        bool is_withdrawn = false;
         /// The test kit has sent this many cancels that await their reply.
         unsigned injected_cancels = 0;
         bool is_confirming = false;

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <filesystem>
 
 namespace lvt::api {
 
@@ -64,6 +65,8 @@ public:
         else
             endpoint_.send(channel, amqp::BasicReject{tag, verdict == Verdict::retry});
     }
+
+    bool withdraw(std::uint16_t, std::optional<std::uint64_t>) override { return false; }
 
     void close_channel(std::uint16_t channel) override {
         listen(channel);
@@ -180,6 +183,8 @@ Result<std::unique_ptr<Host>> make_network_host(
     if (urls.empty()) return invalid("there is no URL");
     if (options.user || options.password || options.vhost)
         return invalid("the user, password and virtual host belong into the URL");
+    if (options.unroutable_fails_commit)
+        return invalid("unroutable_fails_commit needs a client in the broker's process");
     // A host that does not answer must leave time for the others.
     const auto share = static_cast<std::uint64_t>(options.timeout.count()) / urls.size();
     std::vector<broker::LinkUri> uris;
@@ -190,6 +195,12 @@ Result<std::unique_ptr<Host>> make_network_host(
         if (!uri->warning.empty()) return invalid("invalid URL: its query has an unknown key");
         std::uint32_t& timeout = uri->url.connection_timeout_ms;
         timeout = static_cast<std::uint32_t>(std::min<std::uint64_t>(timeout, share));
+        // Each reconnect reads these files, and the program may change its working directory.
+        auto& tls = uri->url;
+        for (Bytes* const file : {&tls.cacertfile, &tls.certfile, &tls.keyfile}) {
+            std::error_code error;
+            if (const auto path = std::filesystem::absolute(*file, error); !error) *file = path;
+        }
         uris.push_back(std::move(*uri));
     }
     return std::unique_ptr<Host>(std::make_unique<NetworkHost>(std::move(uris), options.name));

@@ -9,23 +9,28 @@ namespace {
 /// Beyond this many exchanges, those without unconfirmed messages give up their channels.
 constexpr std::size_t kRoutesMax = 32;
 
-/// basic.return has no number, so the message is found by its content. The broker may have
-/// reordered or added headers. Of two equal messages, it does not matter which one counts.
-void mark_returned(
-    std::map<std::uint64_t, Publication>& sent, const broker::CarriedMessage& returned) {
-    Publication* best = nullptr;
-    for (auto& [number, one] : sent) {
-        const Outgoing& message = one.message;
-        if (one.is_returned || !message.mandatory || message.routing_key != returned.routing_key ||
-            message.body != returned.body)
-            continue;
-        const bool is_equal =
-            message.properties == returned.properties ||
-            decode_properties(message.properties) == decode_properties(returned.properties);
-        if (!best || is_equal) best = &one;
-        if (is_equal) break;
-    }
-    if (best) best->is_returned = true;
+/// A broker's interceptors set these headers, and it removes BCC.
+bool is_brokers_header(std::string_view name) {
+    return name == "timestamp_in_ms" || name == "x-routed-by" || name == "BCC";
+}
+
+/// Returns the properties that come back unchanged in basic.return.
+leveret::Properties lasting_properties(ByteView encoded) {
+    leveret::Properties properties = decode_properties(encoded);
+    std::erase_if(properties.headers, [](const auto& one) { return is_brokers_header(one.first); });
+    properties.timestamp.reset();
+    return properties;
+}
+
+constexpr int kUnrelated = 3;
+
+/// Returns 0 for equal messages, 1 if the broker may have reordered or added headers, 2 if other
+/// properties differ, and otherwise kUnrelated.
+int difference_of(const Outgoing& sent, const broker::CarriedMessage& returned) {
+    if (!sent.mandatory || sent.routing_key != returned.routing_key || sent.body != returned.body)
+        return kUnrelated;
+    if (sent.properties == returned.properties) return 0;
+    return lasting_properties(sent.properties) == lasting_properties(returned.properties) ? 1 : 2;
 }
 
 }  // namespace
@@ -39,8 +44,11 @@ Error unroutable(const broker::CarriedMessage& message) {
         ErrorCode::unroutable};
 }
 
-void Publisher::publish(Publication publication) {
-    if (ending_) return publication.done(*ending_);
+void Publisher::publish(Publication&& publication) {
+    if (ending_) {
+        on_finished_(publication.message.size());
+        return publication.done(*ending_);
+    }
     publication.id = ++last_id_;
     // The broker removes BCC, so a return cannot be told from that of a similar message.
     publication.goes_alone = publication.message.has_bcc && publication.message.mandatory;
@@ -50,8 +58,8 @@ void Publisher::publish(Publication publication) {
     if (routes_.size() >= kRoutesMax && !routes_.contains(exchange)) close_idle_routes();
     RoutePtr& route = routes_[exchange];
     if (!route) route = std::make_shared<Route>();
-    route->waiting.push_back(std::move(publication));
-    send(route);
+    if (!route->waiting.empty() || !try_send(route, publication))
+        route->waiting.push_back(std::move(publication));
 }
 
 void Publisher::flush(Done done) {
@@ -76,7 +84,7 @@ Result<void> Publisher::open(const RoutePtr& route) {
     route->channel = *channel;
     route->last_number = 0;
     route->channel->events = {
-        .on_return = [route](const auto& message) { mark_returned(route->sent, message); },
+        .on_return = [route](const auto& message) { on_return(*route, message); },
         .on_confirm =
             [this, route](std::uint64_t first, std::uint64_t last, bool accepted) {
                 on_confirm(route, first, last, accepted);
@@ -89,20 +97,39 @@ Result<void> Publisher::open(const RoutePtr& route) {
 }
 
 void Publisher::send(const RoutePtr& route) {
+    auto& waiting = route->waiting;
+    while (!waiting.empty() && try_send(route, waiting.front())) waiting.pop_front();
+}
+
+bool Publisher::try_send(const RoutePtr& route, Publication& publication) {
     auto& sent = route->sent;
-    for (auto& waiting = route->waiting; !waiting.empty(); waiting.pop_front()) {
-        Publication& next = waiting.front();
-        if (!sent.empty() && (next.goes_alone || sent.begin()->second.goes_alone)) return;
-        if (!engine_.is_ready() || !engine_.transport().can_publish()) return;
-        Result<void> possible = engine_.transport().check(next.message);
-        if (possible) possible = open(route);
-        if (!possible) {
-            finish(next, possible);
-            continue;
-        }
-        route->channel->publish(next.message);
-        sent.emplace_hint(sent.end(), ++route->last_number, std::move(next));
+    if (!sent.empty() && (publication.goes_alone || sent.begin()->second.goes_alone)) return false;
+    if (!engine_.is_ready() || !engine_.transport().can_publish()) return false;
+    Result<void> possible = engine_.transport().check(publication.message);
+    if (possible) possible = open(route);
+    if (!possible) {
+        finish(publication, possible);
+        return true;
     }
+    route->channel->publish(publication.message);
+    sent.emplace_hint(sent.end(), ++route->last_number, std::move(publication));
+    return true;
+}
+
+void Publisher::on_return(Route& route, const broker::CarriedMessage& message) {
+    int least = kUnrelated;
+    for (auto at = route.sent.begin(); at != route.sent.end() && least > 0; ++at)
+        least = std::min(least, difference_of(at->second.message, message));
+    if (least < kUnrelated) route.returns.push_back({message, least});
+}
+
+bool Publisher::take_return(Route& route, const Outgoing& message) {
+    const auto found = std::ranges::find_if(route.returns, [&message](const Return& one) {
+        return difference_of(message, one.message) <= one.difference;
+    });
+    if (found == route.returns.end()) return false;
+    route.returns.erase(found);
+    return true;
 }
 
 void Publisher::on_confirm(
@@ -110,9 +137,10 @@ void Publisher::on_confirm(
     auto& sent = route->sent;
     for (auto at = sent.lower_bound(first); at != sent.end() && at->first <= last;) {
         Publication& one = at->second;
+        const bool is_returned = take_return(*route, one.message);
         if (!accepted)
             finish(one, Error{"the broker has not accepted the message", ErrorCode::nacked});
-        else if (one.is_returned)
+        else if (is_returned)
             finish(one, unroutable(one.message));
         else
             finish(one, {});
@@ -123,17 +151,18 @@ void Publisher::on_confirm(
 
 void Publisher::on_lost(const RoutePtr& route, const Error& error, bool of_connection) {
     route->channel.reset();
-    auto sent = std::exchange(route->sent, {});
+    route->returns.clear();
+    auto& sent = route->sent;
     // The broker does not say which message has closed the channel, so each is tried alone.
     const bool is_to_blame = !of_connection && sent.size() == 1;
     for (auto at = sent.rbegin(); at != sent.rend(); ++at) {
         Publication& one = at->second;
         if (is_to_blame) finish(one, error);
         if (!one.done) continue;
-        one.is_returned = false;
         one.goes_alone |= !of_connection;
         route->waiting.push_front(std::move(one));
     }
+    sent.clear();
     send(route);
 }
 
@@ -161,13 +190,19 @@ void Publisher::expire(Route& route) {
 void Publisher::fail(const Error& error) {
     ending_ = error;
     for (const auto& [exchange, route] : std::exchange(routes_, {})) {
-        for (auto& [number, one] : std::exchange(route->sent, {})) finish(one, error);
+        for (auto& [number, one] : route->sent) finish(one, error);
+        route->sent.clear();
         for (Publication& one : std::exchange(route->waiting, {})) finish(one, error);
     }
 }
 
 void Publisher::finish(Publication& publication, const Result<void>& result) {
     if (!publication.done) return;
+    on_finished_(publication.message.size());
+    if (result)
+        engine_.note_success();
+    else
+        engine_.note_failure(publication.deadline - engine_.timeout(), result.error());
     std::exchange(publication.done, nullptr)(result);
     for (Flush& flush : flushes_)
         if (publication.id <= flush.last_id && --flush.left == 0) flush.done({});

@@ -4,6 +4,8 @@
 
 #include "broker/client/engine.h"
 
+#include <memory_resource>
+
 namespace lvt::api {
 
 struct Publication {
@@ -13,16 +15,17 @@ struct Publication {
     Done done;
     /// The publisher numbers its messages in the order of their arrival.
     std::uint64_t id = 0;
-    bool is_returned = false;
     /// No other message is unconfirmed on the channel together with this one.
     bool goes_alone = false;
 };
 
 class Publisher final : public Job {
 public:
-    explicit Publisher(Engine& engine) : engine_(engine) {}
+    /// `on_finished` gets the size of each message just before its result is passed on.
+    Publisher(Engine& engine, std::function<void(std::size_t bytes)> on_finished)
+        : engine_(engine), on_finished_(std::move(on_finished)) {}
 
-    void publish(Publication publication);
+    void publish(Publication&& publication);
     /// Calls `done` when all earlier messages have their result.
     void flush(Done done);
 
@@ -31,13 +34,22 @@ public:
     bool is_busy() const override { return unfinished_ > 0; }
 
 private:
+    /// The broker sends basic.return before the confirm of its message, but without a number. So
+    /// it belongs to the next confirmed message that differs from it as little as any that is sent.
+    struct Return {
+        broker::CarriedMessage message;
+        int difference = 0;
+    };
     /// The messages to one exchange.
     struct Route {
+        /// It saves an allocation for each message.
+        std::pmr::unsynchronized_pool_resource nodes;
         ChannelPtr channel;
         std::uint64_t last_number = 0;
         /// The key is the number of the confirm.
-        std::map<std::uint64_t, Publication> sent;
+        std::pmr::map<std::uint64_t, Publication> sent{&nodes};
         std::deque<Publication> waiting;
+        std::deque<Return> returns;
     };
     using RoutePtr = std::shared_ptr<Route>;
 
@@ -48,14 +60,20 @@ private:
     };
 
     void send(const RoutePtr& route);
+    /// Sends or fails the message. Returns false, and leaves it alone, if it must wait.
+    bool try_send(const RoutePtr& route, Publication& publication);
     Result<void> open(const RoutePtr& route);
     void close_idle_routes();
+    static void on_return(Route& route, const broker::CarriedMessage& message);
+    /// Removes the return of this message, and returns false if there is none.
+    static bool take_return(Route& route, const Outgoing& message);
     void on_confirm(const RoutePtr& route, std::uint64_t first, std::uint64_t last, bool accepted);
     void on_lost(const RoutePtr& route, const Error& error, bool of_connection);
     void expire(Route& route);
     void finish(Publication& publication, const Result<void>& result);
 
     Engine& engine_;
+    const std::function<void(std::size_t)> on_finished_;
     std::map<Bytes, RoutePtr> routes_;
     std::vector<Flush> flushes_;
     std::uint64_t last_id_ = 0;

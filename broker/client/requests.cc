@@ -19,7 +19,8 @@ public:
 
     Request(Engine& engine, Finished done, Milliseconds extra_time = Milliseconds(0))
         : engine_(engine),
-          deadline_(engine.now() + engine.timeout() + extra_time),
+          due_at_(engine.now() + extra_time),
+          deadline_(due_at_ + engine.timeout()),
           done_(std::move(done)) {}
 
     void advance() final {
@@ -41,6 +42,7 @@ protected:
         if (is_finished()) return;
         const auto self = shared_from_this();
         engine_.remove(*this);
+        result ? engine_.note_success() : engine_.note_failure(due_at_, result.error());
         std::exchange(done_, nullptr)(std::move(result));
     }
 
@@ -60,7 +62,7 @@ protected:
     bool excludes_stream(const Bytes& queue) {
         const std::optional<bool> is_stream = engine_.topology().is_stream(queue);
         if (is_stream == false) return true;
-        is_stream ? refuse_stream(queue) : ask_for_type(queue);
+        is_stream ? refuse_stream(queue) : find_type(queue);
         return false;
     }
 
@@ -75,27 +77,19 @@ private:
         finish(invalid(fmt::format("queue '{}' is a stream, which only consume() reads", queue)));
     }
 
-    /// AMQP cannot ask for a queue's type. But every queue refuses a consumer with an offset and no
-    /// prefetch count, and only a stream complains about the count.
-    void ask_for_type(const Bytes& queue) {
-        Result<ChannelPtr> channel = engine_.borrow_channel();
-        if (!channel) return finish(channel.error());
-        amqp::BasicConsume probe;
-        probe.queue = queue;
-        probe.consumer_tag = "leveret-type-probe";
-        probe.arguments.add_string("x-stream-offset", "next");
-        call(**channel, probe, [this, queue, channel = *channel](const auto& reply) {
-            channel->close();
-            if (!reply && engine_.may_repeat(reply.error())) return;
-            if (!reply && reply.error().code != ErrorCode::invalid) return finish(reply.error());
-            if (!reply && reply.error().message.find("prefetch count is not") != std::string::npos)
-                return refuse_stream(queue);
-            engine_.topology().set_stream(queue, false);
-            advance();
-        });
+    void find_type(const Bytes& queue) {
+        awaits_reply_ = true;
+        ask_for_type(
+            engine_, queue, [this, queue, self = shared_from_this()](const auto& is_stream) {
+                awaits_reply_ = false;
+                if (is_stream) return is_stream.value() ? refuse_stream(queue) : advance();
+                if (!engine_.may_repeat(is_stream.error())) finish(is_stream.error());
+            });
     }
 
     Engine& engine_;
+    /// The request is slow if it ends long after this time.
+    const Milliseconds due_at_;
     const Milliseconds deadline_;
     Finished done_;
     bool awaits_reply_ = false;
@@ -110,11 +104,14 @@ private:
     void send() override {
         const auto* const purge = std::get_if<amqp::QueuePurge>(&method_);
         if (purge && !excludes_stream(purge->queue)) return;
+        // The cancel of the queue's consumer may precede the reply, and must not restore the queue.
+        if (std::holds_alternative<amqp::QueueDelete>(method_))
+            engine().topology().record(method_, engine().now());
         Result<ChannelPtr> channel = engine().borrow_channel();
         if (!channel) return finish(channel.error());
         call(**channel, method_, [this, purge, channel = *channel](const auto& reply) {
             engine().give_back(channel);
-            if (reply) engine().topology().record(method_);
+            if (reply) engine().topology().record(method_, engine().now());
             if (!reply && purge) note_refusal(purge->queue, reply.error());
             // A second purge would remove the messages that have arrived since the first.
             if (reply || purge || !engine().may_repeat(reply.error())) finish(reply);
@@ -141,6 +138,7 @@ private:
         const std::shared_ptr<Source> source = *found;
         // The request counts as a delivery, so that its channel is not taken for idle.
         ++source->unsettled;
+        engine().topology().note_use(queue_, engine().now());
         amqp::BasicGet get;
         get.queue = queue_;
         call(*source->channel, get, [this, source](const auto& reply) { on_reply(source, reply); });
@@ -199,10 +197,8 @@ public:
     bool is_busy() const override { return true; }
 
     void fail(const Error& error) override {
-        for (auto& delivery : std::exchange(commit_.deliveries, {})) {
-            const std::shared_ptr<Source> source = delivery->source;
-            source->drop(std::move(delivery));
-        }
+        for (auto& delivery : std::exchange(commit_.deliveries, {}))
+            start_retry(engine(), std::move(delivery));
         finish(error);
     }
 
@@ -221,12 +217,18 @@ private:
             source->channel->publish(message);
         acked_.swap(commit_.deliveries);
         for (const auto& delivery : acked_) source->channel->settle(delivery->tag, Verdict::ack);
-        Source::commit(source, [this, self = shared_from_this(), source](Result<void> result) {
+        const auto on_reply = [this, self = shared_from_this(), source](
+                                  const Result<void>& result, bool is_rolled_back) {
             if (acked_.empty()) source->channel->close();
+            if (is_rolled_back) {
+                commit_.deliveries.swap(acked_);
+                return fail(result.error());
+            }
             if (source->channel->is_open())
                 for (const auto& delivery : acked_) source->on_settled(*delivery);
-            finish(result ? std::move(result) : explain(result.error()));
-        });
+            finish(result ? result : explain(result.error()));
+        };
+        Source::commit(source, on_reply);
     }
 
     /// Keeps a commit that may have taken effect from looking like one that was refused.
@@ -259,7 +261,57 @@ private:
     bool is_sent_ = false;
 };
 
+/// Holds a delivery that has no running consumer.
+class Retry final : public Job {
+public:
+    Retry(Engine& engine, std::unique_ptr<Received> delivery, Milliseconds delay)
+        : engine_(engine), delivery_(std::move(delivery)), due_at_(engine.now() + delay) {}
+
+    void advance() override {
+        if (engine_.now() < due_at_) return engine_.wake_at(due_at_);
+        const auto self = shared_from_this();
+        engine_.remove(*this);
+        delivery_->source->settle(*delivery_, Verdict::retry);
+    }
+    /// The end of the connection requeues the message.
+    void fail(const Error&) override {}
+
+private:
+    Engine& engine_;
+    const std::unique_ptr<Received> delivery_;
+    const Milliseconds due_at_;
+};
+
 }  // namespace
+
+/// AMQP cannot ask for a queue's type. But every queue refuses a consumer with an offset and no
+/// prefetch count, and only a stream complains about the count.
+void ask_for_type(Engine& engine, const Bytes& queue, std::function<void(Result<bool>)> done) {
+    Result<ChannelPtr> channel = engine.borrow_channel();
+    if (!channel) return done(channel.error());
+    amqp::BasicConsume probe;
+    probe.queue = queue;
+    probe.consumer_tag = "leveret-type-probe";
+    probe.arguments.add_string("x-stream-offset", "next");
+    (*channel)->call(
+        probe, [&engine, queue, channel = *channel, done = std::move(done)](const auto& reply) {
+            channel->close();
+            if (!reply && reply.error().code != ErrorCode::invalid) return done(reply.error());
+            const bool is_stream =
+                !reply && reply.error().message.find("prefetch count is not") != std::string::npos;
+            // A stream is asked about again, so that a queue may replace it.
+            if (!is_stream) engine.topology().set_stream(queue, false);
+            done(is_stream);
+        });
+}
+
+void start_retry(
+    Engine& engine, std::unique_ptr<Received> delivery, std::optional<Milliseconds> delay) {
+    const std::shared_ptr<Source> source = delivery->source;
+    if (source->retry_later(delivery, delay)) return;
+    engine.add(
+        std::make_shared<Retry>(engine, std::move(delivery), delay.value_or(Milliseconds(0))));
+}
 
 void start_call(
     Engine& engine, amqp::Method method, std::function<void(Result<amqp::Method>)> done) {

@@ -1,4 +1,4 @@
-// The jobs that have one result and a deadline: a call of a method, a get, and a commit.
+// The jobs that have one result and a deadline: a call of a method, a get, a commit, and a retry.
 #pragma once
 
 #include "broker/client/engine.h"
@@ -9,6 +9,13 @@ namespace lvt::api {
 /// Sends a method such as queue.declare, and repeats it after a reconnect if that is harmless.
 void start_call(
     Engine& engine, amqp::Method method, std::function<void(Result<amqp::Method>)> done);
+
+/// Asks the broker whether the queue is a stream. It needs a connection that is ready.
+void ask_for_type(Engine& engine, const Bytes& queue, std::function<void(Result<bool>)> done);
+
+/// Requeues the delivery after `delay`. Without one, its consumer's retry delay applies.
+void start_retry(
+    Engine& engine, std::unique_ptr<Received> delivery, std::optional<Milliseconds> delay = {});
 
 /// The channels of basic.get. Each queue has its own, since an error requeues all that a channel holds.
 using GetSources = std::map<Bytes, std::shared_ptr<Source>>;

@@ -7,11 +7,9 @@ namespace lvt::api {
 void Source::settle(const Received& delivery, Verdict verdict) {
     // RabbitMQ's streams take only acks, and the other verdicts mean the same there.
     channel->settle(delivery.tag, delivery.offset ? Verdict::ack : verdict);
-    if (is_transactional) commit(delivery.source, [](const Result<void>&) {});
+    if (is_transactional) commit(delivery.source, [](const Result<void>&, bool) {});
     if (channel->is_open()) on_settled(delivery);
 }
-
-void Source::drop(std::unique_ptr<Received> delivery) { settle(*delivery, Verdict::retry); }
 
 void Source::on_settled(const Received&) {
     if (--unsettled == 0 && is_retired_) retire();
@@ -27,16 +25,21 @@ void Source::retire() {
         channel->close();
 }
 
-void Source::commit(const std::shared_ptr<Source>& source, std::function<void(Result<void>)> done) {
+void Source::commit(const std::shared_ptr<Source>& source, Committed done) {
     Channel& channel = *source->channel;
-    if (!channel.is_open()) return done(Error{"the channel is lost", ErrorCode::disconnected});
+    if (!channel.is_open())
+        return done(Error{"the channel is lost", ErrorCode::disconnected}, false);
     channel.events.on_return = [source](const broker::CarriedMessage& message) {
         if (!source->returned_) source->returned_ = unroutable(message);
     };
     channel.call(amqp::TxCommit{}, [source, done = std::move(done)](const auto& reply) {
         const std::optional<Error> returned = std::exchange(source->returned_, std::nullopt);
-        if (!reply) return done(reply.error());
-        done(returned ? Result<void>(*returned) : Result<void>());
+        if (!reply) return done(reply.error(), false);
+        if (!std::holds_alternative<amqp::TxRollbackOk>(reply.value()))
+            return done(returned ? Result<void>(*returned) : Result<void>(), false);
+        // The code `unroutable` would say that everything else is committed.
+        const std::string cause = returned ? returned->message : "a queue is full or unavailable";
+        done(Error{cause + ", so the commit has acknowledged nothing", ErrorCode::nacked}, true);
     });
 }
 

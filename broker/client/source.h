@@ -17,14 +17,18 @@ public:
 
     /// Sends the verdict, unless the channel has ended.
     virtual void settle(const Received& delivery, Verdict verdict);
-    /// The program has destroyed a delivery without settling it.
-    virtual void drop(std::unique_ptr<Received> delivery);
+    /// Takes the delivery, and requeues it after `delay` or else the consumer's retry delay. Returns
+    /// false, and leaves it alone, if the source has no running consumer.
+    virtual bool retry_later(
+        std::unique_ptr<Received>& /*delivery*/, std::optional<Milliseconds> /*delay*/) {
+        return false;
+    }
     /// A transaction has committed the ack of a delivery.
     virtual void on_settled(const Received& delivery);
 
+    using Committed = std::function<void(Result<void>, bool is_rolled_back)>;
     /// Sends tx.commit. `done` gets ErrorCode::unroutable if the broker has returned a message.
-    static void commit(
-        const std::shared_ptr<Source>& source, std::function<void(Result<void>)> done);
+    static void commit(const std::shared_ptr<Source>& source, Committed done);
     /// Closes the channel as soon as all deliveries are settled.
     void retire();
 
@@ -43,6 +47,8 @@ struct Received : Incoming {
     std::shared_ptr<Source> source;
     /// It is set if the message comes from a stream.
     std::optional<std::uint64_t> offset = {};
+    /// The client has given a stream's message to the handler this many times before.
+    std::uint32_t repeats = 0;
     /// It is set while the program may settle the delivery.
     std::shared_ptr<ClientState> client = {};
 };

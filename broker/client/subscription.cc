@@ -1,5 +1,7 @@
 #include "broker/client/subscription.h"
 
+#include "broker/client/requests.h"
+
 #include <fmt/format.h>
 
 namespace lvt::api {
@@ -8,12 +10,24 @@ namespace {
 
 /// A consumer that has lasted this long is resumed at once.
 constexpr Milliseconds kStableAfter{5000};
+constexpr Milliseconds kCheckInterval{5000};
 
 amqp::BasicConsume at_offset(amqp::BasicConsume method, const leveret::Value& offset) {
     // The client has checked the first offset, and the cursor makes only numbers.
     const amqp::Table table = encode({{kOffsetArgument, offset}}).value();
     for (const auto& [name, value] : table.view()) method.arguments.add_value(name, value);
     return method;
+}
+
+/// Sends the first method, which declares a queue, and then its bindings.
+void restore_queue(Engine& engine, const std::vector<amqp::Method>& methods) {
+    start_call(engine, methods.front(), [&engine, methods](const auto& declared) {
+        for (std::size_t at = 1; declared && at < methods.size(); ++at) {
+            start_call(engine, methods[at], [&engine](const auto& bound) {
+                if (!bound) engine.report(bound.error());
+            });
+        }
+    });
 }
 
 }  // namespace
@@ -24,9 +38,14 @@ public:
     Feed(ChannelPtr channel, const std::shared_ptr<Subscription>& owner)
         : Source(std::move(channel), owner->options_.transactional), owner_(owner) {}
 
-    void drop(std::unique_ptr<Received> delivery) override {
-        if (const auto owner = current_owner()) return owner->on_dropped(std::move(delivery));
-        Source::drop(std::move(delivery));
+    bool retry_later(
+        std::unique_ptr<Received>& delivery, std::optional<Milliseconds> delay) override {
+        const auto owner = current_owner();
+        if (!owner) return false;
+        const Milliseconds due = owner->engine_.now() + delay.value_or(owner->options_.retry_delay);
+        owner->retries_.emplace(due, std::move(delivery));
+        owner->engine_.wake_at(due);
+        return true;
     }
 
     void on_settled(const Received& delivery) override {
@@ -42,6 +61,9 @@ public:
         return owner && owner->feed_.get() == this ? owner : nullptr;
     }
 
+    /// The broker has accepted the consumer.
+    bool is_consuming = false;
+
 private:
     const std::weak_ptr<Subscription> owner_;
 };
@@ -54,8 +76,9 @@ Subscription::Subscription(
       options_(std::move(options)),
       inbox_(std::move(inbox)),
       started_(std::move(started)),
-      deadline_(engine.now() + engine.timeout()) {
-    if (options_.offset) cursor_.emplace(*options_.offset, engine.time());
+      deadline_(engine.now() + engine.timeout()),
+      created_at_(engine.time()) {
+    if (options_.offset) cursor_.emplace(*options_.offset, created_at_);
 }
 
 void Subscription::advance() {
@@ -66,12 +89,13 @@ void Subscription::advance() {
         engine_.wake_at(deadline_);
     }
     retry_until(now);
-    if (feed_ || !engine_.is_ready()) return;
+    if (!engine_.is_ready()) return;
+    if (feed_) return check_node();
     now >= resume_at_ ? begin() : engine_.wake_at(resume_at_);
 }
 
 void Subscription::begin() {
-    if (!cursor_ && engine_.topology().is_stream(method_.queue) == true)
+    if (started_ && !cursor_ && engine_.topology().is_stream(method_.queue) == true)
         return on_interrupted(invalid("a stream needs ConsumeOptions::offset"));
     begun_at_ = engine_.now();
     Result<ChannelPtr> channel = engine_.open_channel();
@@ -91,6 +115,8 @@ void Subscription::begin() {
             [feed](const Error& error, bool) {
                 if (const auto self = feed->current_owner()) self->on_interrupted(error);
             }};
+    // A stream would start at its end, and skip what has arrived since the interruption.
+    if (!started_ && lacks_type()) return find_type([this] { consume(); });
     if (cursor_ && cursor_->knows_oldest()) return read_oldest([this] { consume(); });
     if (!cursor_ || !started_ || !cursor_->starts_at_end()) return consume();
     amqp::QueueDeclare count;
@@ -115,6 +141,33 @@ void Subscription::consume() {
             const auto self = feed->current_owner();
             if (self && reply) self->on_started();
         });
+}
+
+bool Subscription::lacks_type() const {
+    // A stream has no exclusive consumers, and the question would be refused for one.
+    return !cursor_ && !options_.exclusive && engine_.topology().is_stream(method_.queue) != false;
+}
+
+void Subscription::find_type(std::function<void()> then) {
+    ask_for_type(
+        engine_, method_.queue, [feed = feed_, then = std::move(then)](const auto& is_stream) {
+            const auto self = feed->current_owner();
+            if (!self) return;
+            if (!is_stream) return self->on_interrupted(is_stream.error());
+            if (is_stream.value()) self->cursor_.emplace("next", self->created_at_).on_started();
+            then();
+        });
+}
+
+void Subscription::check_node() {
+    if (is_checking_ || started_ || !engine_.can_move_on()) return;
+    if (engine_.now() < check_at_) return engine_.wake_at(check_at_);
+    is_checking_ = true;
+    const amqp::QueueDeclare check{.queue = method_.queue, .passive = true};
+    start_call(engine_, check, [self = share(this)](const auto&) {
+        self->is_checking_ = false;
+        self->engine_.wake_at(self->check_at_ = self->engine_.now() + kCheckInterval);
+    });
 }
 
 void Subscription::read_oldest(std::function<void()> then) {
@@ -147,8 +200,10 @@ void Subscription::close_probe() {
 }
 
 void Subscription::on_started() {
+    feed_->is_consuming = true;
     close_probe();
     last_failure_.clear();
+    if (engine_.can_move_on()) engine_.wake_at(check_at_ = engine_.now() + kCheckInterval);
     if (!std::exchange(is_counted_, true)) engine_.topology().add_consumer(method_.queue);
     if (const Done started = std::exchange(started_, nullptr)) started({});
     if (!cursor_) return;
@@ -159,37 +214,75 @@ void Subscription::on_started() {
 void Subscription::on_delivery(const std::shared_ptr<Feed>& feed, Incoming incoming) {
     ++feed->unsettled;
     auto delivery = std::make_unique<Received>(Received{std::move(incoming), feed});
-    if (cursor_) delivery->offset = offset_of(*delivery->message);
-    const bool is_wanted =
-        feed == feed_ && (!cursor_ || !delivery->offset || cursor_->accept(*delivery->offset));
-    if (is_wanted) return inbox_->push(std::move(delivery));
-    feed->settle(*delivery, Verdict::requeue);
+    if (feed != feed_) {
+        if (cursor_) delivery->offset = offset_of(*delivery->message);
+        return feed->settle(*delivery, Verdict::requeue);
+    }
+    arrived_.push_back(std::move(delivery));
+    if (arrived_.size() > 1) return;
+    // The feed has no owner once the engine has ended.
+    engine_.defer([feed] {
+        const auto self = feed->current_owner();
+        if (!self) return;
+        const bool may_send = self->cursor_ || self->lacks_type();
+        self->pass_on();
+        if (may_send) self->engine_.flush();
+    });
 }
 
-void Subscription::on_dropped(std::unique_ptr<Received> delivery) {
-    retries_.push_back({engine_.now() + options_.retry_delay, std::move(delivery)});
-    engine_.wake_at(retries_.front().at);
+void Subscription::pass_on() {
+    if (arrived_.empty()) return;
+    if (lacks_type()) {
+        // A stream gives each message this header, but one that was copied from there has it too.
+        if (offset_of(*arrived_.front()->message)) return find_type([this] { pass_on(); });
+        engine_.topology().set_stream(method_.queue, false);
+    }
+    if (cursor_) {
+        std::erase_if(arrived_, [this](const auto& delivery) {
+            delivery->offset = offset_of(*delivery->message);
+            if (!delivery->offset || cursor_->accept(*delivery->offset)) return false;
+            feed_->settle(*delivery, Verdict::requeue);
+            return true;
+        });
+    }
+    inbox_->push(std::exchange(arrived_, {}));
 }
 
 void Subscription::retry_until(Milliseconds time) {
-    for (; !retries_.empty() && retries_.front().at <= time; retries_.pop_front()) {
-        std::unique_ptr<Received>& delivery = retries_.front().delivery;
+    Deliveries repeated;
+    while (!retries_.empty() && retries_.begin()->first <= time) {
+        std::unique_ptr<Received> delivery = std::move(retries_.extract(retries_.begin()).mapped());
         delivery->redelivered = true;
+        ++delivery->repeats;
         // A stream cannot take a message back, so the client repeats it.
         if (delivery->offset)
-            inbox_->push(std::move(delivery));
+            repeated.push_back(std::move(delivery));
         else
             delivery->source->settle(*delivery, Verdict::retry);
     }
-    if (!retries_.empty()) engine_.wake_at(retries_.front().at);
+    if (!repeated.empty()) inbox_->push(std::move(repeated));
+    if (!retries_.empty()) engine_.wake_at(retries_.begin()->first);
+}
+
+Deliveries Subscription::withdraw(Feed& feed) {
+    auto unseen = inbox_->take_back();
+    for (auto& delivery : std::exchange(arrived_, {})) {
+        if (cursor_) delivery->offset = offset_of(*delivery->message);
+        unseen.push_back(std::move(delivery));
+    }
+    const auto first_tag = unseen.empty() ? std::nullopt : std::optional(unseen.front()->tag);
+    // A stream counts no deliveries, and those that the client repeats are out of order.
+    if (cursor_ || !feed.channel->withdraw(first_tag)) return unseen;
+    feed.unsettled -= unseen.size();
+    return {};
 }
 
 void Subscription::release() {
     close_probe();
     const std::shared_ptr<Feed> feed = std::exchange(feed_, nullptr);
     if (!feed) return;
-    auto unused = inbox_->take_back();
-    for (Retry& retry : std::exchange(retries_, {})) unused.push_back(std::move(retry.delivery));
+    auto unused = withdraw(*feed);
+    for (auto& [due, delivery] : std::exchange(retries_, {})) unused.push_back(std::move(delivery));
     // Closing the channel requeues them all at once, and in their order.
     if (unused.size() == feed->unsettled) feed->unsettled = 0;
     if (feed->unsettled > 0)
@@ -199,9 +292,11 @@ void Subscription::release() {
 
 void Subscription::on_interrupted(const Error& error) {
     if (cancelled_ || (started_ && !engine_.may_repeat(error))) return fail(error);
+    const bool was_starting = feed_ && !feed_->is_consuming;
     release();
     // The engine reports a lost connection, and calls advance() on the next one.
     if (!engine_.is_ready()) return;
+    if (was_starting) engine_.note_failure(begun_at_, error);
     if (std::exchange(last_failure_, error.message) != error.message) {
         engine_.report(
             {fmt::format(
@@ -211,9 +306,13 @@ void Subscription::on_interrupted(const Error& error) {
     failures_ = engine_.now() - begun_at_ > kStableAfter ? 1 : failures_ + 1;
     resume_at_ = engine_.now() + backoff(failures_);
     engine_.wake_at(resume_at_);
-    // Such a queue went with the closed channel. One that was deleted on purpose stays deleted.
-    if (error.code != ErrorCode::not_found && engine_.topology().is_auto_delete(method_.queue))
+    // A transient queue goes with its node, and an auto-delete one with the closed channel. A
+    // durable queue that was deleted on purpose stays deleted.
+    const Topology& topology = engine_.topology();
+    if (error.code != ErrorCode::not_found && topology.is_auto_delete(method_.queue))
         engine_.restore_topology();
+    else if (error.code == ErrorCode::not_found && topology.is_transient(method_.queue))
+        restore_queue(engine_, topology.methods_of(method_.queue));
 }
 
 void Subscription::cancel(Done done) {
@@ -224,6 +323,8 @@ void Subscription::cancel(Done done) {
     close_probe();
     deadline_ = engine_.now() + engine_.timeout();
     engine_.wake_at(deadline_);
+    // The handler has stopped. What the broker cannot take back with the cancel waits for release().
+    inbox_->push(withdraw(*feed_));
     feed_->channel->call(
         amqp::BasicCancel{method_.consumer_tag, false},
         [self = share(this), ended](const auto&) { self->fail(ended); });
@@ -234,7 +335,7 @@ void Subscription::fail(const Error& error) {
     const auto self = shared_from_this();
     release();
     inbox_.reset();
-    if (is_counted_) engine_.topology().remove_consumer(method_.queue);
+    if (is_counted_) engine_.topology().remove_consumer(method_.queue, engine_.now());
     engine_.remove(*this);
     if (started_) std::exchange(started_, nullptr)(error);
     if (cancelled_) std::exchange(cancelled_, nullptr)({});

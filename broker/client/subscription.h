@@ -8,13 +8,15 @@
 
 namespace lvt::api {
 
+using Deliveries = std::deque<std::unique_ptr<Received>>;
+
 /// Holds the deliveries that wait for a handler.
 class Inbox {
 public:
     virtual ~Inbox() = default;
-    virtual void push(std::unique_ptr<Received> delivery) = 0;
+    virtual void push(Deliveries deliveries) = 0;
     /// Removes those that the handler has not been given.
-    virtual std::deque<std::unique_ptr<Received>> take_back() = 0;
+    virtual Deliveries take_back() = 0;
 };
 
 class Subscription final : public Job {
@@ -33,21 +35,27 @@ public:
 
 private:
     class Feed;
-    struct Retry {
-        Milliseconds at;
-        std::unique_ptr<Received> delivery;
-    };
 
     void begin();
     void consume();
+    /// Returns true if the consumer has no offset, and its queue may be a stream nevertheless.
+    bool lacks_type() const;
+    /// Asks for the queue's type, and then calls `then`.
+    void find_type(std::function<void()> then);
+    /// Asks for the queue now and then, so that the engine notices a node that is cut off.
+    void check_node();
     /// Reads the oldest message of the stream on another channel, and then calls `then`.
     void read_oldest(std::function<void()> then);
     void close_probe();
     void on_started();
     void on_delivery(const std::shared_ptr<Feed>& feed, Incoming incoming);
-    void on_dropped(std::unique_ptr<Received> delivery);
+    /// Gives the deliveries that have arrived to the inbox.
+    void pass_on();
     void on_interrupted(const Error& error);
     void retry_until(Milliseconds time);
+    /// Takes the deliveries that wait for the handler. Returns those that must be requeued, because
+    /// the broker cannot treat them as never sent.
+    Deliveries withdraw(Feed& feed);
     /// Requeues what the program does not hold, and lets go of the channels.
     void release();
 
@@ -68,7 +76,13 @@ private:
     std::shared_ptr<Feed> feed_;
     ChannelPtr probe_;
     std::optional<StreamCursor> cursor_;
-    std::deque<Retry> retries_;
+    const Time created_at_;
+    /// These deliveries wait for the end of their batch, or for find_type().
+    Deliveries arrived_;
+    /// The key is the time of the retry.
+    std::multimap<Milliseconds, std::unique_ptr<Received>> retries_;
+    Milliseconds check_at_{0};
+    bool is_checking_ = false;
     std::size_t failures_ = 0;
     Milliseconds begun_at_{0};
     Milliseconds resume_at_{0};

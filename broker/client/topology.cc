@@ -1,5 +1,7 @@
 #include "broker/client/topology.h"
 
+#include <algorithm>
+
 namespace lvt::api {
 
 namespace {
@@ -22,11 +24,17 @@ Topology::Key exchange_binding_key(const auto& method) {
         Kind::exchange_binding, method.destination, method.source, method.routing_key, arguments};
 }
 
+/// Returns true for a binding whose source is this exchange.
+bool starts_at(const Topology::Key& key, const Bytes& exchange) {
+    return std::get<0>(key) >= Kind::exchange_binding && std::get<2>(key) == exchange;
+}
+
 }  // namespace
 
-void Topology::record(const amqp::Method& method) {
+void Topology::record(const amqp::Method& method, Milliseconds now) {
     if (const auto* const queue = std::get_if<amqp::QueueDeclare>(&method)) {
         if (!queue->passive) entries_[key_of(Kind::queue, queue->queue)] = method;
+        note_use(queue->queue, now);
     } else if (const auto* const exchange = std::get_if<amqp::ExchangeDeclare>(&method)) {
         entries_[key_of(Kind::exchange, exchange->exchange)] = method;
     } else if (const auto* const bind = std::get_if<amqp::QueueBind>(&method)) {
@@ -34,9 +42,9 @@ void Topology::record(const amqp::Method& method) {
     } else if (const auto* const link = std::get_if<amqp::ExchangeBind>(&method)) {
         entries_[exchange_binding_key(*link)] = method;
     } else if (const auto* const unbind = std::get_if<amqp::QueueUnbind>(&method)) {
-        entries_.erase(queue_binding_key(*unbind));
+        forget_bindings({queue_binding_key(*unbind)});
     } else if (const auto* const unlink = std::get_if<amqp::ExchangeUnbind>(&method)) {
-        entries_.erase(exchange_binding_key(*unlink));
+        forget_bindings({exchange_binding_key(*unlink)});
     } else if (const auto* const old_queue = std::get_if<amqp::QueueDelete>(&method)) {
         forget_queue(old_queue->queue);
     } else if (const auto* const old_exchange = std::get_if<amqp::ExchangeDelete>(&method)) {
@@ -44,7 +52,32 @@ void Topology::record(const amqp::Method& method) {
     }
 }
 
-void Topology::remove_consumer(const Bytes& queue) {
+std::vector<amqp::Method> Topology::methods_of(const Bytes& queue) const {
+    std::vector<amqp::Method> methods;
+    for (const auto& [key, method] : entries_) {
+        const Kind kind = std::get<0>(key);
+        if ((kind == Kind::queue || kind == Kind::queue_binding) && std::get<1>(key) == queue)
+            methods.push_back(method);
+    }
+    return methods;
+}
+
+void Topology::note_use(const Bytes& queue, Milliseconds now) {
+    const amqp::QueueDeclare* const declare = find_queue(queue);
+    const auto expires = declare ? declare->arguments.find("x-expires") : std::nullopt;
+    if (const auto lifetime = expires ? expires->integer() : std::nullopt)
+        expiries_[queue] = now + std::min(Milliseconds(*lifetime), Milliseconds::max() - now);
+    else
+        expiries_.erase(queue);
+}
+
+void Topology::forget_expired(Milliseconds now) {
+    for (const auto& [queue, expiry] : std::map(expiries_))
+        if (expiry <= now && !consumers_.contains(queue)) forget_queue(queue);
+}
+
+void Topology::remove_consumer(const Bytes& queue, Milliseconds now) {
+    note_use(queue, now);
     if (--consumers_[queue] > 0) return;
     consumers_.erase(queue);
     if (is_auto_delete(queue)) forget_queue(queue);
@@ -53,6 +86,11 @@ void Topology::remove_consumer(const Bytes& queue) {
 bool Topology::is_auto_delete(const Bytes& queue) const {
     const amqp::QueueDeclare* const declare = find_queue(queue);
     return declare && declare->auto_delete;
+}
+
+bool Topology::is_transient(const Bytes& queue) const {
+    const amqp::QueueDeclare* const declare = find_queue(queue);
+    return declare && !declare->durable;
 }
 
 std::optional<bool> Topology::is_stream(const Bytes& queue) const {
@@ -75,20 +113,38 @@ const amqp::QueueDeclare* Topology::find_queue(const Bytes& name) const {
 
 void Topology::forget_queue(const Bytes& name) {
     streams_.erase(name);
+    expiries_.erase(name);
     entries_.erase(key_of(Kind::queue, name));
-    entries_.erase(
-        entries_.lower_bound(key_of(Kind::queue_binding, name)),
-        entries_.lower_bound(key_of(Kind::queue_binding, name + '\0')));
+    std::vector<Key> bindings;
+    const auto end = entries_.lower_bound(key_of(Kind::queue_binding, name + '\0'));
+    for (auto at = entries_.lower_bound(key_of(Kind::queue_binding, name)); at != end; ++at)
+        bindings.push_back(at->first);
+    forget_bindings(bindings);
 }
 
 void Topology::forget_exchange(const Bytes& name) {
-    std::erase_if(entries_, [&](const Entries::value_type& entry) {
-        const Kind kind = std::get<0>(entry.first);
-        const bool names_exchange = kind == Kind::exchange || kind == Kind::exchange_binding;
-        const bool is_binding = kind == Kind::exchange_binding || kind == Kind::queue_binding;
-        return (names_exchange && std::get<1>(entry.first) == name) ||
-               (is_binding && std::get<2>(entry.first) == name);
-    });
+    entries_.erase(key_of(Kind::exchange, name));
+    std::vector<Key> bindings;
+    for (const auto& [key, method] : entries_) {
+        const bool leads_here =
+            std::get<0>(key) == Kind::exchange_binding && std::get<1>(key) == name;
+        if (leads_here || starts_at(key, name)) bindings.push_back(key);
+    }
+    forget_bindings(bindings);
+}
+
+void Topology::forget_bindings(const std::vector<Key>& keys) {
+    for (const Key& key : keys) {
+        const Bytes& source = std::get<2>(key);
+        const auto exchange = entries_.find(key_of(Kind::exchange, source));
+        if (entries_.erase(key) == 0 || exchange == entries_.end() ||
+            !std::get<amqp::ExchangeDeclare>(exchange->second).auto_delete)
+            continue;
+        const auto keeps_it = [&source](const auto& entry) {
+            return starts_at(entry.first, source);
+        };
+        if (std::ranges::none_of(entries_, keeps_it)) forget_exchange(source);
+    }
 }
 
 }  // namespace lvt::api

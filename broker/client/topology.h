@@ -2,10 +2,12 @@
 #pragma once
 
 #include "protocol/amqp/method.h"
+#include "protocol/base/clock.h"
 
 #include <map>
 #include <optional>
 #include <tuple>
+#include <vector>
 
 namespace lvt::api {
 
@@ -18,13 +20,22 @@ public:
     using Entries = std::map<Key, amqp::Method>;
 
     /// Takes note of a method that has succeeded.
-    void record(const amqp::Method& method);
+    void record(const amqp::Method& method, Milliseconds now);
+    /// The client has done something that restarts the queue's x-expires.
+    void note_use(const Bytes& queue, Milliseconds now);
+    /// Forgets the queues that the client has not used for their x-expires.
+    void forget_expired(Milliseconds now);
     const Entries& entries() const { return entries_; }
+
+    /// Returns the declaration of the queue, followed by its bindings.
+    std::vector<amqp::Method> methods_of(const Bytes& queue) const;
 
     /// Counts a consumer. An auto-delete queue is forgotten with its last one.
     void add_consumer(const Bytes& queue) { ++consumers_[queue]; }
-    void remove_consumer(const Bytes& queue);
+    void remove_consumer(const Bytes& queue, Milliseconds now);
+    /// These two return false for a queue that the client has not declared.
     bool is_auto_delete(const Bytes& queue) const;
+    bool is_transient(const Bytes& queue) const;
 
     /// Returns nothing if the type of the queue is unknown.
     std::optional<bool> is_stream(const Bytes& queue) const;
@@ -34,10 +45,14 @@ private:
     const amqp::QueueDeclare* find_queue(const Bytes& name) const;
     void forget_queue(const Bytes& name);
     void forget_exchange(const Bytes& name);
+    /// Also forgets each auto-delete exchange that loses its last binding.
+    void forget_bindings(const std::vector<Key>& keys);
 
     Entries entries_;
     std::map<Bytes, std::size_t> consumers_;
     std::map<Bytes, bool> streams_;
+    /// A queue with x-expires is deleted at this time, unless it has a consumer.
+    std::map<Bytes, Milliseconds> expiries_;
 };
 
 }  // namespace lvt::api

@@ -10,7 +10,7 @@ namespace lvt::api {
 struct Incoming {
     std::uint64_t tag = 0;
     bool redelivered = false;
-    broker::MessagePtr message;
+    broker::MessagePtr message = {};
 };
 
 /// Says what becomes of a delivery.
@@ -67,6 +67,10 @@ public:
     /// Requires that check() has accepted the message.
     virtual void publish(std::uint16_t channel, const Outgoing& message) = 0;
     virtual void settle(std::uint16_t channel, std::uint64_t tag, Verdict verdict) = 0;
+    /// The program will not get the deliveries from this tag on, nor later ones. Without a tag, it
+    /// has got all that have arrived. Returns true if the broker then treats them as never sent, at
+    /// the next cancel or close. AMQP cannot say that, so over the network they stay unsettled.
+    virtual bool withdraw(std::uint16_t channel, std::optional<std::uint64_t> first_tag) = 0;
     virtual void close_channel(std::uint16_t channel) = 0;
     virtual void close() = 0;
 };

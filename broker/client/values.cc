@@ -169,7 +169,7 @@ Result<Bytes> encode_properties(const leveret::Properties& properties) {
 
 Result<amqp::Table> encode(const leveret::Table& table) { return encode_table(table, 0); }
 
-Result<Outgoing> encode(leveret::Message message) {
+Result<Outgoing> encode(leveret::Message&& message) {
     if (!ShortView::of(message.exchange)) return too_long("exchange");
     if (!ShortView::of(message.routing_key)) return too_long("routing key");
     Result<Bytes> properties = encode_properties(message.properties);

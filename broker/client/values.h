@@ -21,7 +21,7 @@ struct Outgoing : broker::CarriedMessage {
 
 // These three fail with ErrorCode::invalid for what AMQP cannot carry. A broker would close the
 // whole connection for it.
-Result<Outgoing> encode(leveret::Message message);
+Result<Outgoing> encode(leveret::Message&& message);
 Result<amqp::Table> encode(const leveret::Table& table);
 Result<void> check_names(amqp::Method& method);
 

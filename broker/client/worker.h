@@ -1,7 +1,10 @@
 // Worker: a thread that runs tasks in order. It stands in for the executor of a host that has none.
 #pragma once
 
+#include <atomic>
+#include <chrono>
 #include <condition_variable>
+#include <csignal>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -13,8 +16,9 @@ namespace lvt::api {
 /// Any thread may use it.
 class Worker {
 public:
-    /// The first task starts the thread, which gets this name.
-    explicit Worker(const char* name) : name_(name) {}
+    /// The first task starts the thread, which gets this name. Tasks run with the signal mask that
+    /// the calling thread has now, so that the programs that they start inherit it.
+    explicit Worker(const char* name);
     /// Lets the thread finish its tasks in the background.
     ~Worker();
     Worker(const Worker&) = delete;
@@ -24,11 +28,21 @@ public:
     void post(std::function<void()> task);
     /// Waits until all tasks have run. The worker's own thread must not call it.
     void join();
+    /// Waits for the first `count` tasks, for at most `limit`. Returns true if some have
+    /// ended meanwhile, and others remain. It does nothing on the worker's own thread.
+    bool wait_for_tasks(std::uint64_t count, std::chrono::milliseconds limit);
+    /// Returns how many tasks were posted so far.
+    std::uint64_t posted() const;
 
 private:
     struct Queue {
         std::mutex mutex;
         std::condition_variable changed;
+        std::condition_variable batch_ended;
+        sigset_t signal_mask{};
+        std::atomic<std::uint64_t> finished = 0;
+        std::uint64_t posted = 0;                  // guarded by mutex
+        std::thread::id thread;                    // guarded by mutex
         std::vector<std::function<void()>> tasks;  // guarded by mutex
         bool is_ending = false;                    // guarded by mutex
     };

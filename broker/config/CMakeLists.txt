@@ -1,5 +1,3 @@
-find_package(Boost 1.81 REQUIRED COMPONENTS json)
-
 leveret_library(leveret_config COLD
     SOURCES
         keys/accepted_keys.cc
@@ -34,6 +32,8 @@ leveret_library(leveret_config COLD
         keys/nearest_key.cc
         network.cc
         load/oauth_terms.cc
+        load/optional_file.cc
+        load/overrides.cc
         feature.cc
         load/plugins.cc
         host/port_owner.cc

@@ -330,11 +330,16 @@ struct ConfigSources {
     std::filesystem::path earlier_data_dir;
     /// In this order; each must be readable. Erlang's terms (NAME.config) are above rabbitmq.conf's lines, wherever they stand.
     std::vector<std::filesystem::path> files;
+    /// This one of `files` is left out, with a warning, if the configuration is invalid with it.
+    /// Version 0.4.0 does not read it, and a configuration that started must still start.
+    std::filesystem::path optional_file;
     std::map<std::string, std::string> environment;
     /// Keys and values as in a file; later ones win.
     std::vector<std::pair<std::string, std::string>> set;
     /// In memory, loopback and port 0, unless `set` says otherwise. The environment's and files' data dir and listeners are ignored.
     bool ephemeral = false;
+    /// A program that starts no broker may skip Feature::compile_config, which reads more files.
+    bool compiles_features = true;
     Machine machine = measure_machine();
     /// Told as they are (for example a file that RABBITMQ_CONFIG_FILE names and that does not exist).
     std::vector<std::string> warnings;

@@ -60,8 +60,12 @@ struct Feature {
     bool has_http_ports = false;
     std::span<const KeyRule> (*key_rules)() = nullptr;
     std::span<const RenamedTerm> terms = {};
+    /// It reads these keys itself, without a KeyRule. A word `$` stands for any word.
+    std::span<const std::string_view> own_keys = {};
     /// Checks its keys together, and returns the defaults that `leveret config` shows.
     Result<std::vector<Setting>> (*finish_config)(const Config& config) = nullptr;
+    /// Prepares what its service needs from the finished configuration, and adds its warnings.
+    Result<void> (*compile_config)(Config& config) = nullptr;
     /// Adapts the configuration to a test broker. Other machines can reach one that `is_exposed`.
     void (*adapt_to_tests)(Config& config, bool is_exposed) = nullptr;
 

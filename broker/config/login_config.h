@@ -3,11 +3,14 @@
 
 #include <algorithm>
 #include <map>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
 
 namespace lvt::broker {
+
+struct CompiledLogins;
 
 struct LoginSetting {
     std::string value;
@@ -35,6 +38,10 @@ struct LoginConfig {
     /// Unless it is empty, it replaces `chain` for the HTTP API and the metrics.
     std::vector<ChainEntry> http_chain;
     LoginSettings settings;
+    /// Unless it is empty, it says why a file that may have rules for the backends is left out.
+    std::string lost_rules;
+    /// The backends' settings after their checks. It is null unless the loader has compiled them.
+    std::shared_ptr<const CompiledLogins> compiled;
 
     [[nodiscard]] bool uses(std::string_view backend) const {
         for (const auto* const entries : {&chain, &http_chain}) {

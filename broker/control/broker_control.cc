@@ -91,6 +91,10 @@ public:
             return done(ControlAnswer::refusal(
                 "a test broker has no data directory, and only the test kit stops or resets it",
                 kExitUnavailable));
+        if (!hooks_.restart && table_.has(verb, ControlVerb::for_own_process))
+            return done(ControlAnswer::refusal(
+                "only the program that embeds this broker stops it or changes its membership",
+                kExitUnavailable));
         table_.run(verb, args, std::move(done));
     }
 
@@ -143,7 +147,7 @@ private:
         };
         return {
             {"ping", [](const auto& request) { request.reply(); }, ControlVerb::for_members},
-            {"stop", stop, ControlVerb::not_for_test_brokers},
+            {"stop", stop, ControlVerb::for_own_process},
             {"status", showing(&Handler::detailed_status)},
             {"cluster_status", showing(&Handler::cluster_status)},
             {"cluster_size", showing(&Handler::cluster_size)},
@@ -260,6 +264,7 @@ private:
             {"under_maintenance", operate_.under_maintenance()},
             {"cannot_serve", hooks_.node_facts().cannot_serve},
             {"storage_problems", json_texts(hooks_.node_facts().storage_problems)},
+            {"login_problems", json_texts(hooks_.node_facts().login_problems)},
             {"instance", instance_},
             {"connections", core.connections},
             {"channels", core.channels},
@@ -294,6 +299,10 @@ BrokerControl::BrokerControl() = default;
 BrokerControl::~BrokerControl() = default;
 
 const PidNames& BrokerControl::pids() const { return handler_->pids(); }
+void BrokerControl::run(
+    const std::string& verb, const json::object& args, ControlHandler::Done done) {
+    handler_->control(verb, args, std::move(done));
+}
 void BrokerControl::stop_app() { handler_->stop_app(); }
 bool BrokerControl::under_maintenance() const { return handler_->under_maintenance(); }
 void BrokerControl::on_serving() { handler_->on_serving(); }
@@ -312,6 +321,7 @@ Result<std::unique_ptr<BrokerControl>> BrokerControl::open(
     auto speaks_amqp = std::move(hooks.speaks_amqp);
     control->handler_ = std::make_unique<Handler>(
         config, core, thread, clock, watch, listeners, log, std::move(hooks));
+    if (directory.empty()) return control;
     Handler& handler = *control->handler_;
     const auto aside = [&handler](const auto& verb, const auto& args, auto& done) {
         return handler.control_aside(verb, args, done);

@@ -64,12 +64,15 @@ struct ControlHooks {
 
 class BrokerControl {
 public:
-    /// Binds the control socket in `directory`; it is served from then on, and answers while the core's loop runs. All must outlive it.
+    /// Binds the control socket in `directory`, unless that is empty; it is served from then on, and answers while the core's loop runs. All must outlive it.
     [[nodiscard]] static Result<std::unique_ptr<BrokerControl>> open(
         const std::filesystem::path& directory,
         const Config& config, const Core& core, CoreThread& thread, const Clock& clock,
         ResourceWatch& watch, const std::vector<std::shared_ptr<Listener>>& listeners,
         RecentLog& log, ControlHooks hooks);
+    bool has_socket() const { return thread_ != nullptr; }
+    /// Runs a verb as if it came from the socket.
+    void run(const std::string& verb, const boost::json::object& args, ControlHandler::Done done);
     /// The names that it gives to connections and channels.
     const PidNames& pids() const;
     /// As `leveret ctl stop_app`.

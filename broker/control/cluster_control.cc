@@ -257,7 +257,7 @@ private:
 ControlVerbs cluster_control_verbs(
     const ControlNode& node, const std::filesystem::path& data_dir, ClusterVerbHooks hooks) {
     const auto self = std::make_shared<ClusterControl>(node, data_dir, std::move(hooks));
-    constexpr auto kRealNodes = ControlVerb::not_for_test_brokers;
+    constexpr auto kRealNodes = ControlVerb::for_own_process;
     return {
         {"discover_peers", with_state(self, &ClusterControl::discover)},
         {"forget_cluster_node", with_state(self, &ClusterControl::forget), kRealNodes},

@@ -85,8 +85,10 @@ struct ControlVerb {
         for_members = 1,
         /// The leader or owner of the request's queue handles the verb.
         at_owner = 2 | for_members,
-        /// The verb needs a data directory, or a process that the node owns.
+        /// The verb needs a data directory.
         not_for_test_brokers = 4,
+        /// The verb may end or restart the node, which an embedded broker leaves to its program.
+        for_own_process = 16 | not_for_test_brokers,
         /// The handler runs on the control socket's thread, because it would block the core.
         off_core = 8,
     };

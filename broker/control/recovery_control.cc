@@ -190,8 +190,8 @@ ControlVerbs recovery_control_verbs(
     state->data_dir = data_dir;
     state->restart = std::move(restart);
     return {
-        {"recover_cluster", with_state(state, recover_cluster), ControlVerb::not_for_test_brokers},
-        {"restore_cluster", with_state(state, restore_cluster), ControlVerb::not_for_test_brokers}};
+        {"recover_cluster", with_state(state, recover_cluster), ControlVerb::for_own_process},
+        {"restore_cluster", with_state(state, restore_cluster), ControlVerb::for_own_process}};
 }
 
 }  // namespace lvt::broker

@@ -1,5 +1,3 @@
-find_package(Boost 1.81 REQUIRED COMPONENTS json)
-
 # What lanes and core share: messages, commands, effects.
 leveret_library(leveret_core_types
     SOURCES api/command.cc api/effect.cc message/expiration.cc message/message.cc message/publish_check.cc

@@ -306,7 +306,7 @@ private:
         transaction_buffer_,
         changes_};
     Transactions transactions_{
-        core_, sessions_, peers_, leader_wait_, ack_barriers_, acks_, publishing_};
+        core_, sessions_, peers_, leader_wait_, ack_barriers_, acks_, enqueuer_, publishing_};
     ExchangeMethods exchange_methods_{core_, changes_, sessions_};
     QueueMethods queue_methods_{
         core_, sessions_, queue_limits_, dispatcher_, replies_, remote_, definitions_, changes_};

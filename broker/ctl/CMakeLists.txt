@@ -1,5 +1,3 @@
-find_package(Boost 1.81 REQUIRED COMPONENTS json)
-
 # The control socket's server, and `leveret ctl`, its client.
 leveret_library(leveret_ctl COLD
     SOURCES
@@ -26,12 +24,15 @@ leveret_library(leveret_ctl COLD
         plugin_verbs.cc
         quorum_verbs.cc
         route_verb.cc
-        run_ctl.cc
         script_verbs.cc
         stream_verbs.cc
         target_node.cc
         verb.cc
         wait_verbs.cc
     LIBRARIES leveret_protocol leveret_config leveret_auth leveret_amqp_client leveret_drain leveret_net
-        leveret_command_lines Boost::json)
+        Boost::json)
+if(LEVERET_PROGRAM)
+    target_sources(leveret_ctl PRIVATE run_ctl.cc)
+    target_link_libraries(leveret_ctl PUBLIC leveret_command_lines)
+endif()
 target_compile_definitions(leveret_ctl PRIVATE LEVERET_VERSION="${PROJECT_VERSION}")

@@ -3,6 +3,7 @@
 #include "broker/ctl/verb.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <iostream>

@@ -213,6 +213,14 @@ int check_health(VerbContext& context) {
     return context.print("Health check passed");
 }
 
+int check_login_backends(VerbContext& context) {
+    std::string lines;
+    for (const json::value& problem : array_field(context.status, "login_problems"))
+        lines.append("\n").append(cell_text(problem));
+    if (!lines.empty()) return fail_check(context, "Some login backends do not work:" + lines);
+    return context.print(context.expand("Node {node} reported no failing login backend"));
+}
+
 int check_vhosts(VerbContext& context) {
     if (const std::string obstacle = serving_obstacle(context); !obstacle.empty())
         return fail_check(context, "Some virtual hosts are down: " + obstacle);
@@ -421,6 +429,10 @@ constexpr CtlVerb kCheckVerbs[] = {
      "Lists listeners",
      "Asking node {node} to report its protocol listeners ...",
      {.run = list_listeners}},
+    {{"check_login_backends"},
+     "Fails if a login backend is disabled, or its last request has failed",
+     "Checking the login backends of node {node} ...",
+     {.run = check_login_backends}},
     {{"node_health_check"},
      "Fails if the node cannot serve its clients",
      "Checking health of node {node} ...",

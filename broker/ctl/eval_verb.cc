@@ -4,6 +4,7 @@
 #include "broker/ctl/verb.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cctype>

@@ -7,6 +7,7 @@
 #include "broker/ctl/verb.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <poll.h>
 
 #include <algorithm>

@@ -4,6 +4,7 @@
 #include "broker/ctl/control_client.h"
 #include "broker/ctl/ctl_options.h"
 #include "broker/ctl/exit_codes.h"
+#include "protocol/base/assert.h"
 
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
@@ -62,6 +63,12 @@ struct ArgumentFault {
     std::string text;
     int exit_code = kExitUsage;
 };
+
+/// Boost calls this if a result with this error is read as a value.
+[[noreturn]] inline void throw_exception_from_error(
+    const ArgumentFault& fault, const boost::source_location& at) {
+    fail_assertion(fault.text.c_str(), at.file_name(), static_cast<int>(at.line()));
+}
 
 /// The state of the app (stop_app, start_app) in which a verb works.
 enum class App : std::uint8_t { running, stopped, any };

@@ -1,5 +1,4 @@
 # Moves messages between brokers: for shovels, federation and `leveret ctl drain`.
-find_package(Boost 1.81 REQUIRED COMPONENTS json)
 leveret_library(leveret_links
     SOURCES
         transfer/body_reservation.cc
@@ -28,6 +27,7 @@ leveret_library(leveret_links
         runtime/source_gate.cc
         shovel/exclusive_queue.cc
         shovel/own_queues.cc
+        shovel/queue_pointer.cc
         shovel/shovel.cc
         shovel/shovel_properties.cc
         shovel/shovel_settings.cc

@@ -4,19 +4,21 @@ if(NOT LEVERET_LOGINS)
     return()
 endif()
 leveret_app_sources(service.cc)
-find_package(Boost 1.81 REQUIRED COMPONENTS json)
-find_package(CURL REQUIRED)
 leveret_library(leveret_logins COLD
     SOURCES
+        compiled_logins.cc
         http_user_service.cc
         ldap/ldap_connection.cc
         ldap/ldap_library.cc
         ldap/ldap_query.cc
+        ldap/ldap_servers.cc
         ldap/ldap_settings.cc
+        ldap/ldap_socket.cc
         ldap/ldap_text.cc
         ldap/ldap_user_service.cc
         ldap/query_evaluator.cc
         login_chain.cc
+        login_keys.cc
         oauth2/jwt.cc
         oauth2/key_store.cc
         oauth2/oauth2_backend.cc
@@ -28,14 +30,14 @@ leveret_library(leveret_logins COLD
         reply_cache.cc
         service_backend.cc
         setting_reader.cc
+        tls_context.cc
         web_client.cc
+        web_url.cc
         worker_pool.cc
     LIBRARIES leveret_net leveret_core leveret_auth leveret_config leveret_discovery Boost::json
-        OpenSSL::Crypto)
-target_include_directories(leveret_logins SYSTEM PRIVATE ${CURL_INCLUDE_DIRS})
+        OpenSSL::Crypto OpenSSL::SSL)
+target_include_directories(leveret_logins SYSTEM PRIVATE ${CURL_INCLUDE_DIR})
 leveret_optional(leveret_logins LDAP "^ldap/")
 if(LEVERET_LDAP)
-    # libldap is loaded when it is first needed, so only its headers are used here.
-    find_path(LDAP_INCLUDE_DIR openldap.h REQUIRED)
     target_include_directories(leveret_logins SYSTEM PRIVATE ${LDAP_INCLUDE_DIR})
 endif()

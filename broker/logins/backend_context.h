@@ -1,7 +1,6 @@
 // BackendContext: what a node offers to its login backends.
 #pragma once
 
-#include "broker/config/login_config.h"
 #include "broker/logins/web_client.h"
 #include "protocol/base/log_sink.h"
 
@@ -9,7 +8,6 @@ namespace lvt::broker {
 
 /// It outlives all calls into the backends, but not the backends themselves.
 struct BackendContext {
-    const LoginSettings& settings;
     const Clock& clock;
     LogSink& log;
     /// This is the loop of the core's thread.

@@ -1,5 +1,8 @@
 #include "broker/logins/feature.h"
 
+#include "broker/logins/compiled_logins.h"
+#include "broker/logins/login_keys.h"
+
 namespace lvt::broker {
 namespace {
 
@@ -16,7 +19,9 @@ constinit const Feature kLoginsFeature{
     .title = "external login backends",
     .option = "LEVERET_LOGINS",
     .plugins = kLoginPlugins,
+    .own_keys = kLoginKeys,
 #ifndef LEVERET_WITHOUT_LOGINS
+    .compile_config = compile_logins,
     .make_service = make_login_service,
 #endif
 };

@@ -1,10 +1,10 @@
 #include "broker/logins/http_user_service.h"
 
-#include "broker/logins/setting_reader.h"
 #include "cluster/discovery/curl_library.h"
 #include "protocol/base/text.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 namespace lvt::broker {
 
@@ -13,6 +13,7 @@ namespace {
 constexpr std::size_t kHttpConnectionsMax = 64;
 constexpr std::size_t kHttpVerdictBytesMax = std::size_t{16} * 1024;
 constexpr Milliseconds kHttpServiceTimeout{15'000};
+constexpr Milliseconds kHttpIdleTimeout{10'000};
 /// The pool reports a timeout, so libcurl's own comes this much later.
 constexpr Milliseconds kCurlTimeoutMargin{1000};
 constexpr ByteView kVerdictBlanks = " \t\r\n";
@@ -60,6 +61,10 @@ public:
         std::string form;
         add_form_field(form, "username", claimed.user);
         if (!claimed.password.empty()) add_form_field(form, "password", claimed.password);
+        if (!claimed.client_id.empty()) {
+            add_form_field(form, "vhost", claimed.vhost);
+            add_form_field(form, "client_id", claimed.client_id);
+        }
         return read_http_verdict(send(settings_->user_url, form), &claimed);
     }
 
@@ -82,6 +87,8 @@ public:
             add_form_field(form, "variable_map.vhost", question.vhost);
             if (!question.client_id.empty())
                 add_form_field(form, "variable_map.client_id", question.client_id);
+        } else if (!account.client_id.empty()) {
+            add_form_field(form, "client_id", account.client_id);
         }
         const std::string& url = question.kind == Kind::vhost   ? settings_->vhost_url
                                  : question.kind == Kind::topic ? settings_->topic_url
@@ -112,12 +119,21 @@ std::string read_service_url(SettingReader& reader, const std::string& kind) {
     return url;
 }
 
+bool uses_https(const HttpServiceSettings& settings) {
+    return std::ranges::any_of(
+        std::array{
+            &settings.user_url, &settings.vhost_url, &settings.resource_url, &settings.topic_url},
+        [](const std::string* url) { return url->starts_with("https://"); });
+}
+
 }  // namespace
 
 ServiceReply read_http_verdict(const WebAnswer& answer, const Account* claimed) {
     using Verdict = ServiceReply::Verdict;
     if (!answer.error.empty()) return {Verdict::error, answer.error};
     // An error page may quote the request, so its body is not shown.
+    if (answer.status == 401 || answer.status == 403)
+        return {Verdict::deny, fmt::format("the service replied with status {}", answer.status)};
     if (answer.status != 200 && answer.status != 201)
         return {Verdict::error, fmt::format("the service replied with status {}", answer.status)};
     ByteView rest = trimmed(answer.body, kVerdictBlanks);
@@ -136,8 +152,8 @@ ServiceReply read_http_verdict(const WebAnswer& answer, const Account* claimed) 
     return reply;
 }
 
-Result<UserService> make_http_user_service(const BackendContext& context) {
-    SettingReader reader(context.settings, "auth_http.");
+Result<UserService> make_http_user_service(const SettingSource& source) {
+    SettingReader reader(source, "auth_http.");
     auto settings = std::make_shared<HttpServiceSettings>();
     settings->user_url = read_service_url(reader, "user");
     settings->vhost_url = read_service_url(reader, "vhost");
@@ -149,14 +165,21 @@ Result<UserService> make_http_user_service(const BackendContext& context) {
     request.connect_timeout = reader.timeout("connection_timeout", request.timeout);
     request.answer_bytes_max = kHttpVerdictBytesMax;
     request.tls = reader.tls();
-    LVT_TRY(reader.finish(context.log));
+    LVT_TRY(reader.finish());
     if (const auto curl = discovery::curl_library(); curl.has_error())
         return Error{ErrorKind::invalid, "auth_backends: http: " + curl.error().message};
-    return UserService{
-        "http",
-        [settings] { return std::make_shared<HttpServiceConnection>(settings); },
-        kHttpConnectionsMax,
-        request.timeout};
+    UserService service{
+        .name = "http",
+        .connect = [settings] { return std::make_shared<HttpServiceConnection>(settings); },
+        .connections_max = kHttpConnectionsMax,
+        .timeout = request.timeout,
+        .idle_timeout = kHttpIdleTimeout,
+        .needs_client_id = true};
+    if (!request.tls.verify_peer || !uses_https(*settings)) return service;
+    request.authorities = std::make_shared<SharedTlsContext>(BackendTls{request.tls.cacertfile});
+    if (const auto loaded = request.authorities->get(); loaded.has_error())
+        service.fault = loaded.error().message;
+    return service;
 }
 
 }  // namespace lvt::broker

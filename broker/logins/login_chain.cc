@@ -1,11 +1,10 @@
 #include "broker/logins/login_chain.h"
 
 #include "broker/auth/permissions.h"
-#include "broker/logins/http_user_service.h"
-#include "broker/logins/ldap/ldap_user_service.h"
+#include "broker/core/topology/topology.h"
+#include "broker/logins/compiled_logins.h"
 #include "broker/logins/oauth2/oauth2_backend.h"
 #include "broker/logins/record_decider.h"
-#include "broker/logins/setting_reader.h"
 
 #include <fmt/format.h>
 
@@ -19,29 +18,22 @@ constexpr ByteView kTokenBackend = "oauth2";
 /// Takes the place of a backend whose settings are wrong.
 class DisabledBackend final : public LoginBackend {
 public:
+    explicit DisabledBackend(std::string mistake) : mistake_(std::move(mistake)) {}
+
     void check(const LoginAttempt& /*attempt*/, LoginDone done) override {
-        done({std::nullopt, "disabled by a mistake in its settings, which the log names at start"});
+        done({std::nullopt, "disabled by a mistake in its settings: " + mistake_});
     }
+
+private:
+    const std::string mistake_;
 };
 
-Result<CacheSettings> read_cache_settings(const BackendContext& context) {
-    constexpr std::int64_t kLifetimeMsMax = std::int64_t{365} * 24 * 3600 * 1000;
-    SettingReader reader(context.settings, "auth_cache.");
-    CacheSettings cache;
-    cache.lifetime =
-        Milliseconds(reader.integer("cache_ttl", 0, kLifetimeMsMax, cache.lifetime.count()));
-    cache.keeps_refusals = reader.flag("cache_refusals", false);
-    LVT_TRY(reader.finish(context.log));
-    return cache;
-}
-
-/// The configuration has left out the entries with backends that the build lacks.
-Result<UserService> make_user_service(
-    [[maybe_unused]] ByteView name, const BackendContext& context) {
-#ifndef LEVERET_WITHOUT_LDAP
-    if (name == "ldap") return make_ldap_user_service(context);
-#endif
-    return make_http_user_service(context);
+Account account_of(const LoginAttempt& attempt) {
+    return {
+        .user = attempt.user,
+        .password = attempt.password,
+        .client_id = attempt.client_id,
+        .vhost = attempt.vhost};
 }
 
 std::shared_ptr<const Rights> rights_with_tags(Rights rights, std::vector<Bytes> tags) {
@@ -85,10 +77,9 @@ private:
         // A service takes a request without a password for one that a certificate has proved.
         if (attempt.password.empty() && !attempt.is_proved)
             return done({{std::nullopt, "the password is empty"}});
-        const Account claimed{attempt.user, attempt.password};
-        backend.service->log_in(claimed, is_shared, [done](const ServiceReply& reply) {
+        backend.service->log_in(account_of(attempt), is_shared, [done](const ServiceReply& reply) {
             if (reply.verdict == ServiceReply::Verdict::error)
-                return done({{std::nullopt, "failed: " + reply.reason}});
+                return done({{std::nullopt, "failed: " + reply.reason, true}});
             if (reply.verdict == ServiceReply::Verdict::deny)
                 return done({{std::nullopt, reply.reason}});
             const Principal principal{reply.account.user, rights_with_tags({}, reply.account.tags)};
@@ -97,10 +88,13 @@ private:
     }
 
     static LoginResult refusal(ByteView backend, const Found& found) {
-        return {std::nullopt, fmt::format("{}: {}", backend, found.refusal)};
+        return {std::nullopt, fmt::format("{}: {}", backend, found.refusal), found.is_unavailable};
     }
 
     void authorize(const LoginAttempt& first, Found proved, const LoginDone& done) const {
+        // A directory returns its own spelling of the name, but the record may have the client's.
+        if (authn_.service && names_.authz == kInternalBackend && topology_.find_user(first.user))
+            proved.principal->user = first.user;
         const auto attempt = std::make_shared<LoginAttempt>(first);
         attempt->user = proved.principal->user;
         attempt->is_proved = true;
@@ -131,6 +125,7 @@ private:
             principal.rights = rights_with_tags({}, tags);
             Account account = granted.account;
             account.password = attempt.password;
+            account.client_id = attempt.client_id;
             account.tags = tags;
             principal.decider =
                 authz_.service->make_decider(std::move(account), names_.caches_authz);
@@ -152,37 +147,18 @@ private:
     const Topology& topology_;
 };
 
-Result<LoginChain::Backend> LoginChain::make_backend(const std::string& name) {
-    if (name == kTokenBackend) {
-        Result<std::shared_ptr<LoginBackend>> tokens = make_oauth2_backend(context_);
-        if (tokens.has_error()) return tokens.error();
-        return Backend{std::move(*tokens)};
-    }
-    Result<UserService> service = make_user_service(name, context_);
-    if (service.has_error()) return service.error();
-    const Result<CacheSettings> cache = read_cache_settings(context_);
-    if (cache.has_error()) return cache.error();
-    return Backend{
-        nullptr, std::make_shared<ServiceBackend>(std::move(*service), *cache, context_)};
-}
-
-Result<void> LoginChain::configure() {
-    for (const std::string name : {"http", "ldap", "oauth2"}) {
-        if (!config_.uses(name)) continue;
-        Result<Backend> backend = make_backend(name);
-        if (backend.has_value()) {
-            backends_[name] = std::move(*backend);
-            continue;
-        }
-        if (!config_.admits_internal_users()) return backend.error();
-        context_.log.log(
-            LogLevel::warning,
-            "{}; the backend {} refuses every login",
-            backend.error().message,
-            name);
-        backends_[name] = {std::make_shared<DisabledBackend>()};
-    }
-    return {};
+LoginChain::LoginChain(const LoginConfig& config, EventLoop& loop, const Clock& clock, LogSink& log)
+    : config_(config), context_{clock, log, loop} {
+    if (!config.compiled) return;
+    const CompiledLogins& compiled = *config.compiled;
+    for (const auto& [name, mistake] : compiled.disabled)
+        backends_[name].local = std::make_shared<DisabledBackend>(mistake);
+    for (const auto& [name, service] : compiled.services)
+        backends_[name].service = std::make_shared<ServiceBackend>(
+            service, compiled.cache, compiled.login_wait_max, context_);
+    if (!compiled.tokens) return;
+    tokens_ = std::make_shared<OAuth2Backend>(context_, compiled.tokens);
+    backends_[Bytes(kTokenBackend)].local = tokens_;
 }
 
 void LoginChain::install(Authenticator& authenticator, const Topology& topology) {
@@ -196,6 +172,7 @@ void LoginChain::install(Authenticator& authenticator, const Topology& topology)
     };
     if (!config_.chain.empty()) authenticator.backends() = entries_of(config_.chain);
     authenticator.http_backends() = entries_of(config_.http_chain);
+    if (tokens_) context_.post([tokens = tokens_] { tokens->fetch_keys(); });
 }
 
 void LoginChain::stop() {
@@ -208,6 +185,22 @@ std::vector<std::shared_ptr<ServiceBackend>> LoginChain::services() const {
     for (const auto& [name, backend] : backends_)
         if (backend.service) all.push_back(backend.service);
     return all;
+}
+
+std::vector<std::string> LoginChain::problems() const {
+    std::vector<std::string> lines;
+    if (!config_.compiled) return lines;
+    for (const auto& [name, mistake] : config_.compiled->disabled)
+        lines.push_back(fmt::format("the login backend {} refuses everyone: {}", name, mistake));
+    for (const auto& service : services()) {
+        if (service->failure().empty()) continue;
+        lines.push_back(
+            fmt::format("the login backend {} fails: {}", service->name(), service->failure()));
+    }
+    if (!tokens_) return lines;
+    for (const std::string& failure : tokens_->failures())
+        lines.push_back("the login backend oauth2 cannot fetch keys: " + failure);
+    return lines;
 }
 
 }  // namespace lvt::broker

@@ -13,7 +13,6 @@ public:
         : node_(node),
           chain_(node.config.logins, node.thread->loop(), node.message_clock, node.log) {}
 
-    Result<void> bind() override { return chain_.configure(); }
     void attach() override {
         chain_.install(node_.thread->authenticator(), node_.core->topology());
         node_.verbs.push_back({"clear_auth_backend_cache", [this](const ControlRequest& request) {
@@ -26,6 +25,7 @@ public:
             [this](Exposition& out, bool /*per_object*/) { add_metrics(out); });
     }
     void stop() override { chain_.stop(); }
+    void add_facts(NodeFacts& facts) const override { facts.login_problems = chain_.problems(); }
 
 private:
     void add_metrics(Exposition& out) const {

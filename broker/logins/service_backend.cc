@@ -16,7 +16,9 @@ using Verdict = ServiceReply::Verdict;
 /// A pending request is counted with this much for its callbacks and its place in the queue.
 constexpr std::size_t kRequestOverheadBytes = 512;
 constexpr std::size_t kLoginSaltBytes = 4;
-constexpr ByteView kServiceTimeout = "timeout";
+/// A service hangs if it fails only after this time.
+constexpr Milliseconds kSlowFailure{1000};
+constexpr ByteView kServiceOverloaded = "too many requests wait for the service";
 
 /// Each field has its length in front, so that no two lists of fields have the same key.
 void add_key_fields(Bytes& key, std::initializer_list<ByteView> fields) {
@@ -47,26 +49,43 @@ public:
     void ask(const AccessQuestion& question, const AccessDone& done) override {
         if (std::optional<AccessAnswer> answer = known(question)) return done(std::move(*answer));
         const Bytes key = key_of(question);
-        backend_->send(
-            backend_->permissions_,
-            {key, key.size(), true, is_shared_ && backend_->keeps_refusals_},
-            [account = account_, question](ServiceConnection& connection) {
-                return connection.decide(*account, question);
-            },
-            [name = backend_->name(), done](const ServiceReply& reply) {
-                done(answer_of(reply, name));
-            });
+        Requests& permissions = backend_->permissions_;
+        // A publisher does not wait for a service that hangs. Other permissions always wait for
+        // their check, because a single use starts a consumer or deletes a queue.
+        using Kind = AccessQuestion::Kind;
+        if ((question.kind == Kind::exchange || question.kind == Kind::topic) &&
+            question.right == Right::write && backend_->hangs() &&
+            permissions.cache.extend(key, backend_->now())) {
+            if (!permissions.pending.contains(key)) send(key, question, [](const ServiceReply&) {});
+            return done({true});
+        }
+        send(key, question, [name = backend_->name(), done](const ServiceReply& reply) {
+            done(answer_of(reply, name));
+        });
     }
 
 private:
+    void send(const Bytes& key, const AccessQuestion& question, ReplyDone done) const {
+        Request request{key, key.size(), true, is_shared_ && backend_->cache_.keeps_refusals};
+        if (!is_shared_) request.owner = account_;
+        backend_->send(
+            backend_->permissions_,
+            std::move(request),
+            [account = account_, question](ServiceConnection& connection) {
+                return connection.decide(*account, question);
+            },
+            std::move(done));
+    }
+
     /// The cache holds no errors, so `backend` is only needed for a new reply.
     static AccessAnswer answer_of(const ServiceReply& reply, ByteView backend = {}) {
         if (reply.verdict != Verdict::error) return {reply.verdict == Verdict::allow};
         return {
             false,
             fmt::format(
-                "backend rabbit_auth_backend_{} returned an error: {}",
+                "backend rabbit_auth_backend_{} {}: {}",
                 backend,
+                kBackendFailed,
                 reply.reason == kServiceTimeout ? kServiceTimeout : "see the broker's log")};
     }
 
@@ -87,29 +106,48 @@ private:
     const bool is_shared_;
 };
 
-ServiceBackend::ServiceBackend(UserService service, CacheSettings cache, BackendContext& context)
+ServiceBackend::ServiceBackend(
+    UserService service, CacheSettings cache, Milliseconds login_wait_max, BackendContext& context)
     : service_(std::move(service)),
-      keeps_refusals_(cache.keeps_refusals),
+      cache_(cache),
       clock_(context.clock),
       log_(context.log),
       salt_(SystemRandom().name().substr(0, kLoginSaltBytes)),
-      logins_(cache.lifetime),
-      permissions_(cache.lifetime),
+      logins_{
+          {cache.lifetime, Milliseconds(0), kBytesMax}, std::min(service_.timeout, login_wait_max)},
+      permissions_{{cache.lifetime, cache.outage_grace, kBytesMax}, service_.timeout},
+      failure_(service_.fault),
       pool_(
-          context.loop, context.clock, "logins-" + service_.name, service_.connections_max,
-          service_.connect) {}
+          context.loop, context.clock,
+          {"logins-" + service_.name,
+           service_.connections_max,
+           service_.idle_timeout,
+           service_.connect}) {}
 
-void ServiceBackend::log_in(const Account& claimed, bool is_shared, ReplyDone done) {
+void ServiceBackend::drop_unused_fields(Account& account) const {
+    if (service_.needs_client_id) return;
+    account.client_id.clear();
+    account.vhost.clear();
+}
+
+void ServiceBackend::log_in(Account claimed, bool is_shared, ReplyDone done) {
+    drop_unused_fields(claimed);
     Bytes credentials;
-    add_key_fields(credentials, {claimed.user, claimed.password, is_shared ? "shared" : ""});
+    add_key_fields(
+        credentials,
+        {claimed.user,
+         claimed.password,
+         claimed.client_id,
+         claimed.vhost,
+         is_shared ? "shared" : ""});
     Bytes key = hash_password(credentials, salt_);
     if (const ServiceReply* const reply = logins_.cache.find(key, now()))
         return done(ServiceReply(*reply));
     // The caller, the job and the request on the wire each hold a copy of the credentials.
     send(
         logins_,
-        {std::move(key), 3 * credentials.size(), is_shared, is_shared && keeps_refusals_},
-        [claimed](ServiceConnection& connection) {
+        {std::move(key), 3 * credentials.size(), is_shared, is_shared && cache_.keeps_refusals},
+        [claimed = std::move(claimed)](ServiceConnection& connection) {
             ServiceReply reply = connection.log_in(claimed);
             // The reason for a refusal may quote the name.
             if (reply.verdict == Verdict::deny && loggable_user(claimed.user) != claimed.user)
@@ -121,9 +159,10 @@ void ServiceBackend::log_in(const Account& claimed, bool is_shared, ReplyDone do
 
 std::shared_ptr<AccessDecider> ServiceBackend::make_decider(Account account, bool is_shared) {
     if (!service_.needs_password) account.password.clear();
+    drop_unused_fields(account);
     Bytes scope;
     if (is_shared) {
-        add_key_fields(scope, {account.user, account.dn});
+        add_key_fields(scope, {account.user, account.dn, account.client_id});
         for (const Bytes& tag : account.tags) add_key_fields(scope, {tag});
     } else {
         scope = fmt::format("#{}", ++last_decider_);
@@ -133,12 +172,10 @@ std::shared_ptr<AccessDecider> ServiceBackend::make_decider(Account account, boo
 }
 
 void ServiceBackend::send(Requests& requests, Request request, Ask ask, ReplyDone done) {
+    request.sent_at = now();
     const std::size_t bytes = kRequestOverheadBytes + request.key.size() + request.bytes;
-    if (requests.pending_bytes + bytes > kBytesMax) {
-        const ServiceReply refusal{Verdict::error, "too many requests wait for the service"};
-        count(refusal);
-        return done(refusal);
-    }
+    if (requests.pending_bytes + bytes > kBytesMax)
+        return done(conclude(requests, request, {Verdict::error, Bytes(kServiceOverloaded)}));
     Pending& pending = requests.pending[request.key];
     pending.waiters.push_back(std::move(done));
     pending.bytes += bytes;
@@ -150,32 +187,49 @@ void ServiceBackend::send(Requests& requests, Request request, Ask ask, ReplyDon
              *reply = ask(dynamic_cast<ServiceConnection&>(client));
              reply->reason = log_text(reply->reason);
          },
-         [this, &requests, request = std::move(request), reply](bool is_in_time) {
-             const ServiceReply timeout{Verdict::error, Bytes(kServiceTimeout)};
-             finish(requests, request, is_in_time ? *reply : timeout);
+         [this, &requests, request = std::move(request), reply](WorkerPool::Outcome outcome) {
+             using Outcome = WorkerPool::Outcome;
+             if (outcome == Outcome::finished) return finish(requests, request, *reply);
+             const ByteView why =
+                 outcome == Outcome::overdue ? kServiceTimeout : kServiceOverloaded;
+             finish(requests, request, {Verdict::error, Bytes(why)});
          },
-         service_.timeout,
+         requests.wait_max,
+         service_.timeout * service_.attempts_max,
          &requests == &permissions_});
 }
 
 void ServiceBackend::finish(Requests& requests, const Request& request, const ServiceReply& reply) {
     const Pending pending = std::move(requests.pending.extract(request.key).mapped());
     requests.pending_bytes -= pending.bytes;
-    count(reply);
-    if ((reply.verdict == Verdict::allow && request.keeps_grant) ||
-        (reply.verdict == Verdict::deny && request.keeps_refusal))
-        requests.cache.put(request.key, reply, now());
-    for (const ReplyDone& done : pending.waiters) done(reply);
+    const ServiceReply result = conclude(requests, request, reply);
+    for (const ReplyDone& done : pending.waiters) done(result);
 }
 
-void ServiceBackend::count(const ServiceReply& reply) {
-    if (reply.verdict != Verdict::error) {
-        ++(reply.verdict == Verdict::allow ? counts_.allowed : counts_.denied);
-        return;
+ServiceReply ServiceBackend::conclude(
+    Requests& requests, const Request& request, ServiceReply reply) {
+    if (reply.verdict == Verdict::error) {
+        ++counts_.errors;
+        failure_ = reply.reason;
+        log_.write(
+            LogLevel::error, fmt::format("login backend {} failed: {}", name(), failure_), now());
+        if (&requests != &permissions_) return reply;
+        // The next check of a grant comes a lifetime later, and may then wait and run.
+        if (now() - request.sent_at >= kSlowFailure)
+            hangs_until_ = now() + cache_.lifetime + 2 * service_.timeout;
+        return requests.cache.extend(request.key, now()) ? ServiceReply{Verdict::allow} : reply;
     }
-    ++counts_.errors;
-    log_.write(
-        LogLevel::error, fmt::format("login backend {} failed: {}", name(), reply.reason), now());
+    const bool is_allowed = reply.verdict == Verdict::allow;
+    ++(is_allowed ? counts_.allowed : counts_.denied);
+    if (!reply.is_local) {
+        failure_.clear();
+        hangs_until_ = {};
+    }
+    if (is_allowed ? request.keeps_grant : request.keeps_refusal)
+        requests.cache.put(request.key, reply, now(), request.owner);
+    else
+        requests.cache.erase(request.key);
+    return reply;
 }
 
 void ServiceBackend::clear_caches() {

@@ -2,7 +2,8 @@
 //
 // It bounds the pending requests in bytes, lets equal requests share one, and caches the replies.
 // Logins and permissions have separate budgets and caches, so that unauthenticated clients cannot
-// displace the requests of those that are logged in.
+// displace the requests of those that are logged in. If the service fails when a permission is
+// checked again, the earlier grant lasts for CacheSettings::outage_grace.
 #pragma once
 
 #include "broker/logins/backend_context.h"
@@ -15,6 +16,8 @@ namespace lvt::broker {
 struct CacheSettings {
     Milliseconds lifetime{15'000};
     bool keeps_refusals = false;
+    /// An expired permission stays granted for this long while the service fails.
+    Milliseconds outage_grace{600'000};
 };
 
 /// Counts requests by their outcome. Errors include timeouts and requests that found no room.
@@ -32,15 +35,20 @@ public:
     /// This limits each of the two caches, and each of the two kinds of pending requests.
     static constexpr std::size_t kBytesMax = std::size_t{4} * 1024 * 1024;
 
-    ServiceBackend(UserService service, CacheSettings cache, BackendContext& context);
+    /// A login waits at most `login_wait_max` for a connection, since its client has gone by then.
+    ServiceBackend(
+        UserService service, CacheSettings cache, Milliseconds login_wait_max,
+        BackendContext& context);
 
     /// `is_shared` is true behind the backend `cache`, where replies serve all connections.
-    void log_in(const Account& claimed, bool is_shared, ReplyDone done);
+    void log_in(Account claimed, bool is_shared, ReplyDone done);
     /// Returns the decider for one login. Unless `is_shared`, only that login uses its replies.
     std::shared_ptr<AccessDecider> make_decider(Account account, bool is_shared);
 
     const Bytes& name() const { return service_.name; }
     const ServiceCounts& counts() const { return counts_; }
+    /// Returns why the last request has failed, or an empty string if the service has answered it.
+    const Bytes& failure() const { return failure_; }
     void clear_caches();
     /// Drops the pending requests, and ends the threads. Requires that the core's loop has ended.
     void stop();
@@ -55,10 +63,9 @@ private:
     };
     /// Holds the state for one kind of requests.
     struct Requests {
-        explicit Requests(Milliseconds lifetime) : cache(lifetime, kBytesMax) {}
-
         ReplyCache cache;
-        std::map<Bytes, Pending> pending;
+        Milliseconds wait_max;
+        std::map<Bytes, Pending> pending = {};
         std::size_t pending_bytes = 0;
     };
     struct Request {
@@ -67,15 +74,22 @@ private:
         std::size_t bytes = 0;
         bool keeps_grant = false;
         bool keeps_refusal = false;
+        /// Only this login can use the reply, so the cache need not keep it any longer.
+        std::optional<std::weak_ptr<const void>> owner = std::nullopt;
+        Milliseconds sent_at{0};
     };
 
     void send(Requests& requests, Request request, Ask ask, ReplyDone done);
     void finish(Requests& requests, const Request& request, const ServiceReply& reply);
-    void count(const ServiceReply& reply);
+    /// Counts and remembers the reply, and returns what the waiters get.
+    ServiceReply conclude(Requests& requests, const Request& request, ServiceReply reply);
+    /// Returns true if a check has lately failed after a long wait, and none has worked since.
+    bool hangs() const { return now() < hangs_until_; }
+    void drop_unused_fields(Account& account) const;
     Milliseconds now() const { return clock_.now().monotonic; }
 
     const UserService service_;
-    const bool keeps_refusals_;
+    const CacheSettings cache_;
     const Clock& clock_;
     LogLimit log_;
     /// The keys of logins are digests with this salt, so that the cache holds no password.
@@ -84,6 +98,8 @@ private:
     Requests logins_;
     Requests permissions_;
     ServiceCounts counts_;
+    Bytes failure_;
+    Milliseconds hangs_until_{0};
     WorkerPool pool_;
 };
 

@@ -10,8 +10,8 @@
 namespace lvt::broker {
 
 std::optional<std::string> SettingReader::find(const std::string& name) {
-    const auto found = settings_.find(prefix_ + name);
-    if (found == settings_.end()) return std::nullopt;
+    const auto found = source_.settings.find(prefix_ + name);
+    if (found == source_.settings.end()) return std::nullopt;
     read_.insert(found->first);
     return found->second.value;
 }
@@ -22,7 +22,7 @@ std::string SettingReader::text(const std::string& name, const std::string& fall
 
 std::vector<std::string> SettingReader::list(const std::string& name) {
     std::set<std::string, ByNumber> names;
-    for (const auto& [key, setting] : settings_)
+    for (const auto& [key, setting] : source_.settings)
         if (key.starts_with(prefix_ + name + '.')) names.insert(key.substr(prefix_.size()));
     std::vector<std::string> values;
     values.reserve(names.size());
@@ -42,9 +42,8 @@ std::int64_t SettingReader::integer(
 }
 
 Milliseconds SettingReader::timeout(const std::string& name, Milliseconds fallback) {
-    Milliseconds given{0};
-    if (const auto value = find(name)) expect(name, parse_timeout(*value, given));
-    return given > Milliseconds(0) ? given : fallback;
+    if (const auto value = find(name)) expect(name, parse_timeout(*value, fallback));
+    return fallback > Milliseconds(0) ? fallback : source_.infinity;
 }
 
 std::string_view SettingReader::choice(
@@ -60,8 +59,8 @@ std::string SettingReader::file(const std::string& name) {
     return path;
 }
 
-WebTls SettingReader::tls() {
-    WebTls tls{
+BackendTls SettingReader::tls() {
+    BackendTls tls{
         file("ssl_options.cacertfile"),
         file("ssl_options.certfile"),
         file("ssl_options.keyfile"),
@@ -72,7 +71,7 @@ WebTls SettingReader::tls() {
     if (const std::string name = text("ssl_options.sni"); name == "none" || name == "disable")
         tls.verify_host = false;
     else
-        read_.erase(prefix_ + "ssl_options.sni");
+        tls.server_name = name;
     if (text("ssl_options.crl_check", "false") != "false")
         reject("ssl_options.crl_check", "revocation lists are not supported for this backend");
     return tls;
@@ -82,25 +81,25 @@ void SettingReader::expect(const std::string& name, const std::string& expected)
     if (!expected.empty()) reject(name, "expected " + expected);
 }
 
+std::string SettingReader::sentence_about(const std::string& name, const std::string& what) const {
+    const auto found = source_.settings.find(prefix_ + name);
+    const std::string place = found == source_.settings.end() ? "" : found->second.source + ": ";
+    return fmt::format("{}{}{}: {}", place, prefix_, name, what);
+}
+
 void SettingReader::reject(const std::string& name, const std::string& why) {
-    if (!mistake_.empty()) return;
-    const auto found = settings_.find(prefix_ + name);
-    const std::string source = found == settings_.end() ? "" : found->second.source + ": ";
-    mistake_ = fmt::format("{}{}{}: {}", source, prefix_, name, why);
+    if (mistake_.empty()) mistake_ = sentence_about(name, why);
 }
 
-void SettingReader::reject_unread(std::string_view word) {
-    for (const auto& [key, setting] : settings_) {
-        if (key.starts_with(prefix_) && !read_.contains(key) && key.find(word) != std::string::npos)
-            reject(key.substr(prefix_.size()), "unknown key");
-    }
+void SettingReader::warn(const std::string& name, const std::string& what) {
+    source_.warnings.push_back(sentence_about(name, what));
 }
 
-Result<void> SettingReader::finish(LogSink& log) const {
+Result<void> SettingReader::finish() const {
     if (!mistake_.empty()) return Error{ErrorKind::invalid, mistake_};
-    for (const auto& [key, setting] : settings_) {
+    for (const auto& [key, setting] : source_.settings) {
         if (key.starts_with(prefix_) && !read_.contains(key))
-            log.log(LogLevel::warning, "{}: {} has no effect", setting.source, key);
+            source_.warnings.push_back(fmt::format("{}: {} has no effect", setting.source, key));
     }
     return {};
 }

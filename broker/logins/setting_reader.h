@@ -2,19 +2,27 @@
 #pragma once
 
 #include "broker/config/login_config.h"
-#include "broker/logins/web_client.h"
-#include "protocol/base/log_sink.h"
+#include "broker/logins/tls_context.h"
+#include "protocol/base/clock.h"
 
+#include <optional>
 #include <set>
 
 namespace lvt::broker {
+
+struct SettingSource {
+    const LoginSettings& settings;
+    /// A timeout of `infinity` means this time, because a hung server must not hold a thread for ever.
+    Milliseconds infinity;
+    std::vector<std::string>& warnings;
+};
 
 /// The functions take names without the prefix, and return `fallback` for a missing or wrong value.
 class SettingReader {
 public:
     /// `prefix` is for example "auth_ldap.".
-    SettingReader(const LoginSettings& settings, std::string prefix)
-        : settings_(settings), prefix_(std::move(prefix)) {}
+    SettingReader(const SettingSource& source, std::string prefix)
+        : source_(source), prefix_(std::move(prefix)) {}
 
     std::optional<std::string> find(const std::string& name);
     std::string text(const std::string& name, const std::string& fallback = {});
@@ -23,25 +31,24 @@ public:
     bool flag(const std::string& name, bool fallback);
     std::int64_t integer(
         const std::string& name, std::int64_t min, std::int64_t max, std::int64_t fallback);
-    /// Returns `fallback` also for `infinity`, because nothing may wait for ever.
     Milliseconds timeout(const std::string& name, Milliseconds fallback);
     /// The first choice is the default.
     std::string_view choice(const std::string& name, const std::vector<std::string_view>& choices);
     /// Reads ssl_options.*.
-    WebTls tls();
+    BackendTls tls();
 
     /// Records a mistake. `why` must not contain a secret.
     void reject(const std::string& name, const std::string& why);
-    /// Records a mistake if a key whose name contains `word` has not been read.
-    void reject_unread(std::string_view word);
+    void warn(const std::string& name, const std::string& what);
     /// Returns the first mistake as `invalid`. Otherwise it warns of the keys that were not read.
-    [[nodiscard]] Result<void> finish(LogSink& log) const;
+    [[nodiscard]] Result<void> finish() const;
 
 private:
     std::string file(const std::string& name);
     void expect(const std::string& name, const std::string& expected);
+    std::string sentence_about(const std::string& name, const std::string& what) const;
 
-    const LoginSettings& settings_;
+    const SettingSource& source_;
     const std::string prefix_;
     std::set<std::string> read_;
     std::string mistake_;

@@ -1,6 +1,13 @@
 #include "broker/logins/web_client.h"
 
+#include "broker/logins/web_url.h"
+#include "cluster/discovery/curl_library.h"
 #include "cluster/discovery/http_client.h"
+
+#include <fmt/format.h>
+#include <openssl/ssl.h>
+
+#include <set>
 
 namespace lvt::broker {
 
@@ -8,6 +15,16 @@ namespace {
 
 constexpr std::size_t kWebThreadsMax = 4;
 constexpr std::size_t kWebQueueMax = 64;
+constexpr int kRedirectsMax = 5;
+constexpr int kSeeOther = 303;
+
+bool is_redirect(int status) { return std::set{301, 302, kSeeOther, 307, 308}.contains(status); }
+
+/// The broker may have its own copy of OpenSSL, whose objects the other copy cannot use.
+bool shares_openssl_with_curl() {
+    const Result<const discovery::CurlLibrary*> curl = discovery::curl_library();
+    return curl.has_value() && (*curl)->openssl == reinterpret_cast<const void*>(&SSL_CTX_new);
+}
 
 discovery::HttpOptions curl_options(const WebRequest& request) {
     discovery::HttpOptions options;
@@ -18,25 +35,20 @@ discovery::HttpOptions curl_options(const WebRequest& request) {
     options.tls.certificate_file = request.tls.certfile;
     options.tls.key_file = request.tls.keyfile;
     options.tls.key_password = request.tls.key_password;
+    if (request.authorities && shares_openssl_with_curl()) {
+        options.tls.add_authorities = [authorities = request.authorities](void* ssl_context) {
+            const auto shared = authorities->get();
+            return shared.has_value() && SSL_CTX_set1_verify_cert_store(
+                                             static_cast<SSL_CTX*>(ssl_context),
+                                             SSL_CTX_get_cert_store(shared->get())) == 1;
+        };
+    }
     options.connect_timeout = request.connect_timeout;
     options.body_bytes_max = request.answer_bytes_max;
     return options;
 }
 
-}  // namespace
-
-struct WebConnection::Curl {
-    explicit Curl(const WebRequest& options) : client(curl_options(options), log) {}
-
-    /// Requests contain passwords, so they are not logged at any level.
-    NullLogSink log;
-    discovery::HttpClient client;
-};
-
-WebConnection::WebConnection(const WebRequest& options) : curl_(std::make_unique<Curl>(options)) {}
-WebConnection::~WebConnection() = default;
-
-WebAnswer WebConnection::send(const WebRequest& request) {
+discovery::HttpRequest curl_request(const WebRequest& request, const std::string& server_name) {
     discovery::HttpRequest sent;
     sent.url = request.url;
     sent.timeout = request.timeout;
@@ -46,18 +58,55 @@ WebAnswer WebConnection::send(const WebRequest& request) {
         sent.headers = {{"Content-Type", "application/x-www-form-urlencoded"}};
         sent.body = *request.form;
     }
-    auto response = curl_->client.perform(sent);
-    if (response.has_value()) return {response->status, std::move(response->body)};
+    const std::optional<UrlParts> url = split_url(request.url);
+    if (server_name.empty() || !url || url->scheme != "https://") return sent;
+    // libcurl takes the name for TLS only from the URL.
+    sent.url =
+        fmt::format("{}{}{}{}{}", url->scheme, url->credentials, server_name, url->port, url->rest);
+    sent.connect_host = url->host;
+    sent.headers.emplace_back("Host", fmt::format("{}{}", url->host, url->port));
+    return sent;
+}
+
+WebAnswer failed_answer(const discovery::DiscoveryError& error) {
     // The message begins with the method and the URL.
-    const std::string& message = response.error().message;
-    const std::size_t colon = message.find(": ");
-    return {0, {}, colon == std::string::npos ? "cancelled" : message.substr(colon + 2)};
+    const std::size_t colon = error.message.find(": ");
+    return {0, {}, colon == std::string::npos ? "cancelled" : error.message.substr(colon + 2)};
+}
+
+}  // namespace
+
+struct WebConnection::Curl {
+    explicit Curl(const WebRequest& options)
+        : server_name(options.tls.server_name), client(curl_options(options), log) {}
+
+    const std::string server_name;
+    /// Requests contain passwords, so they are not logged at any level.
+    NullLogSink log;
+    discovery::HttpClient client;
+};
+
+WebConnection::WebConnection(const WebRequest& options) : curl_(std::make_unique<Curl>(options)) {}
+WebConnection::~WebConnection() = default;
+
+WebAnswer WebConnection::send(WebRequest request) {
+    for (int redirects = 0; redirects <= kRedirectsMax; ++redirects) {
+        auto response = curl_->client.perform(curl_request(request, curl_->server_name));
+        if (response.has_error()) return failed_answer(response.error());
+        if (!is_redirect(response->status)) return {response->status, std::move(response->body)};
+        std::optional<Bytes> target = redirect_target(request.url, response->headers["location"]);
+        if (!target) return {0, {}, "it redirects to another scheme, host or port, or to nowhere"};
+        request.url = std::move(*target);
+        // After the other codes the form is sent again, because the service needs its fields.
+        if (response->status == kSeeOther) request.form.reset();
+    }
+    return {0, {}, fmt::format("it redirects more than {} times", kRedirectsMax)};
 }
 
 void WebConnection::interrupt() { curl_->client.cancel(); }
 
 WebClient::WebClient(EventLoop& loop, const Clock& clock)
-    : loop_(loop), pool_(loop, clock, "logins-web", kWebThreadsMax, nullptr) {}
+    : loop_(loop), pool_(loop, clock, {"logins-web", kWebThreadsMax}) {}
 
 void WebClient::send(WebRequest request, std::function<void(WebAnswer)> done) {
     if (pool_.queued() >= kWebQueueMax)
@@ -68,9 +117,11 @@ void WebClient::send(WebRequest request, std::function<void(WebAnswer)> done) {
         {[answer, shared](BlockingClient& client) {
              *answer = dynamic_cast<WebConnection&>(client).send(*shared);
          },
-         [answer, done = std::move(done)](bool is_in_time) {
+         [answer, done = std::move(done)](WorkerPool::Outcome outcome) {
+             const bool is_in_time = outcome == WorkerPool::Outcome::finished;
              done(is_in_time ? std::move(*answer) : WebAnswer{0, {}, "timeout"});
          },
+         shared->timeout,
          shared->timeout,
          true,
          [shared] { return std::make_shared<WebConnection>(*shared); }});

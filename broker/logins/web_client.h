@@ -1,22 +1,13 @@
 // WebClient sends occasional HTTP requests for a backend, such as those for an issuer's keys.
 #pragma once
 
+#include "broker/logins/tls_context.h"
 #include "broker/logins/worker_pool.h"
 
 #include <optional>
 #include <string>
 
 namespace lvt::broker {
-
-struct WebTls {
-    /// Unless it is empty, only these authorities are trusted, and not those of the system.
-    std::string cacertfile = {};
-    std::string certfile = {};
-    std::string keyfile = {};
-    std::string key_password = {};
-    bool verify_peer = true;
-    bool verify_host = true;
-};
 
 struct WebRequest {
     std::string url;
@@ -25,7 +16,9 @@ struct WebRequest {
     Milliseconds timeout{15'000};
     Milliseconds connect_timeout{15'000};
     std::size_t answer_bytes_max = std::size_t{1024} * 1024;
-    WebTls tls = {};
+    BackendTls tls = {};
+    /// If it is set, it supplies the authorities of `tls`, which each connection would load again.
+    std::shared_ptr<SharedTlsContext> authorities = nullptr;
 };
 
 struct WebAnswer {
@@ -35,7 +28,8 @@ struct WebAnswer {
     std::string error = {};
 };
 
-/// Sends requests one at a time, and keeps the connection between them. Proxies are not used.
+/// Sends requests one at a time, and keeps the connection between them. It uses no proxy, and
+/// follows redirects only within the origin, because a request may contain a password.
 class WebConnection : public BlockingClient {
 public:
     /// The URL and the form of `options` are ignored.
@@ -43,7 +37,7 @@ public:
     ~WebConnection() override;
 
     /// Blocks until the response is there. Only the URL, the form and the timeout are used.
-    WebAnswer send(const WebRequest& request);
+    WebAnswer send(WebRequest request);
     void interrupt() override;
 
 private:

@@ -36,6 +36,12 @@ struct WorkerSlot {
         has_ended = true;
         changed.notify_all();
     }
+
+    void request_end() {
+        const std::lock_guard lock(mutex);
+        report = nullptr;
+        changed.notify_all();
+    }
 };
 
 }  // namespace
@@ -45,26 +51,24 @@ struct WorkerPool::Worker {
     std::thread thread;
     std::shared_ptr<BlockingClient> client;
     bool is_busy = false;
+    bool has_urgent_job = false;
     /// It belongs to the running job, and is null once that job is overdue.
-    std::function<void(bool)> done;
+    std::function<void(Outcome)> done;
+    /// At this time the job is overdue, or the idle worker ends.
     Milliseconds deadline{0};
 };
 
-WorkerPool::WorkerPool(
-    EventLoop& loop, const Clock& clock, std::string name, std::size_t threads_max,
-    MakeClient make_client)
+WorkerPool::WorkerPool(EventLoop& loop, const Clock& clock, Options options)
     : loop_(loop),
       clock_(clock),
-      name_(std::move(name)),
-      threads_max_(threads_max),
-      make_client_(std::move(make_client)),
+      options_(std::move(options)),
       timer_(std::make_unique<LoopTimer>(loop, [this] { on_timer(); })) {}
 
 WorkerPool::~WorkerPool() { stop(); }
 
 void WorkerPool::submit(Job job) {
     const Milliseconds now = clock_.now().monotonic;
-    const Milliseconds deadline = now + job.timeout;
+    const Milliseconds deadline = now + job.wait_max;
     Queue& queue = queues_[job.is_urgent ? 0 : 1];
     queue.emplace(std::pair(deadline, ++last_serial_), std::move(job));
     timer_->arm_at_latest(deadline, now);
@@ -72,17 +76,24 @@ void WorkerPool::submit(Job job) {
 }
 
 WorkerPool::Worker* WorkerPool::find_worker(bool is_urgent) {
-    const auto busy = static_cast<std::size_t>(
-        std::ranges::count_if(workers_, [](const auto& one) { return one->is_busy; }));
-    if (busy >= threads_max_ - (is_urgent ? 0 : threads_max_ / 4)) return nullptr;
+    const auto of_kind =
+        static_cast<std::size_t>(std::ranges::count_if(workers_, [&](const auto& one) {
+            return one->is_busy && one->has_urgent_job == is_urgent;
+        }));
+    if (of_kind >= options_.threads_max - options_.threads_max / (is_urgent ? 8 : 4))
+        return nullptr;
+    // Each of the other jobs may lead to many urgent ones, so they slow down while those queue up.
+    if (!is_urgent && of_kind > 0 && queues_[0].size() > options_.threads_max) return nullptr;
+    // The first idle worker is preferred, so that the others can end.
     for (const auto& worker : workers_)
         if (!worker->is_busy) return worker.get();
+    if (workers_.size() >= options_.threads_max) return nullptr;
     auto worker = std::make_unique<Worker>();
     worker->slot->report = [this, self = worker.get()] {
         loop_.post([this, self] { on_finished(*self); });
     };
     try {
-        worker->thread = named_thread(name_, [slot = worker->slot] { slot->serve(); });
+        worker->thread = named_thread(options_.name, [slot = worker->slot] { slot->serve(); });
     } catch (const std::system_error&) {
         // The process may have no more threads. The job waits for another worker, or times out.
         return nullptr;
@@ -93,15 +104,17 @@ WorkerPool::Worker* WorkerPool::find_worker(bool is_urgent) {
 void WorkerPool::start_jobs() {
     for (Queue& queue : queues_) {
         while (!queue.empty()) {
-            Worker* const worker = find_worker(queue.begin()->second.is_urgent);
-            if (!worker) return;
-            auto next = queue.extract(queue.begin());
+            const bool is_urgent = queue.begin()->second.is_urgent;
+            Worker* const worker = find_worker(is_urgent);
+            if (!worker) break;
+            auto next = queue.extract(is_urgent ? queue.begin() : std::prev(queue.end()));
             Job& job = next.mapped();
             if (job.make_client) worker->client = job.make_client();
-            if (!worker->client) worker->client = make_client_();
+            if (!worker->client) worker->client = options_.make_client();
             worker->is_busy = true;
+            worker->has_urgent_job = is_urgent;
             worker->done = std::move(job.done);
-            worker->deadline = next.key().first;
+            set_deadline(*worker, job.timeout);
             const std::lock_guard lock(worker->slot->mutex);
             worker->slot->work = [run = std::move(job.run), client = worker->client] {
                 run(*client);
@@ -111,32 +124,49 @@ void WorkerPool::start_jobs() {
     }
 }
 
+void WorkerPool::set_deadline(Worker& worker, Milliseconds after) {
+    const Milliseconds now = clock_.now().monotonic;
+    worker.deadline = now + after;
+    timer_->arm_at_latest(worker.deadline, now);
+}
+
 void WorkerPool::on_finished(Worker& worker) {
     worker.is_busy = false;
-    const std::function<void(bool)> done = std::exchange(worker.done, nullptr);
+    const std::function<void(Outcome)> done = std::exchange(worker.done, nullptr);
     if (!done) worker.client.reset();
+    set_deadline(worker, options_.idle_timeout);
     start_jobs();
-    if (done) done(true);
+    if (done) done(Outcome::finished);
 }
 
 void WorkerPool::on_timer() {
     const Milliseconds now = clock_.now().monotonic;
-    std::vector<std::function<void(bool)>> overdue;
+    end_idle_workers(now);
+    std::vector<std::pair<std::function<void(Outcome)>, Outcome>> failed;
     for (Queue& queue : queues_) {
         while (!queue.empty() && queue.begin()->first.first <= now)
-            overdue.push_back(std::move(queue.extract(queue.begin()).mapped().done));
+            failed.emplace_back(
+                std::move(queue.extract(queue.begin()).mapped().done), Outcome::never_started);
         if (!queue.empty()) timer_->arm_at_latest(queue.begin()->first.first, now);
     }
     for (const auto& worker : workers_) {
-        if (!worker->done) continue;
         if (worker->deadline > now) {
             timer_->arm_at_latest(worker->deadline, now);
-            continue;
+        } else if (worker->done) {
+            worker->client->interrupt();
+            failed.emplace_back(std::exchange(worker->done, nullptr), Outcome::overdue);
         }
-        worker->client->interrupt();
-        overdue.push_back(std::exchange(worker->done, nullptr));
     }
-    for (const auto& done : overdue) done(false);
+    for (const auto& [done, outcome] : failed) done(outcome);
+}
+
+void WorkerPool::end_idle_workers(Milliseconds now) {
+    std::erase_if(workers_, [now](const std::unique_ptr<Worker>& worker) {
+        if (worker->is_busy || worker->deadline > now) return false;
+        worker->slot->request_end();
+        worker->thread.join();
+        return true;
+    });
 }
 
 void WorkerPool::stop() {
@@ -144,9 +174,7 @@ void WorkerPool::stop() {
     queues_ = {};
     for (const auto& worker : workers_) {
         if (worker->is_busy) worker->client->interrupt();
-        const std::lock_guard lock(worker->slot->mutex);
-        worker->slot->report = nullptr;
-        worker->slot->changed.notify_all();
+        worker->slot->request_end();
     }
     Milliseconds grace = kWorkerStopGrace;
     for (const auto& worker : workers_) {

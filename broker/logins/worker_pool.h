@@ -1,7 +1,8 @@
 // WorkerPool runs blocking requests to one service on threads, which it starts as they are needed.
 //
-// All scheduling happens on the loop's thread. A job's time runs from its submission, so a service
-// that is frozen fails every job after its timeout, however many are queued.
+// All scheduling happens on the loop's thread. A job may wait for a limited time, and once it has
+// started it gets its whole timeout. So an overloaded service still completes the jobs that it gets,
+// and a frozen one fails every job in a bounded time.
 #pragma once
 
 #include "broker/net/io/event_loop.h"
@@ -29,22 +30,40 @@ class WorkerPool {
 public:
     using MakeClient = std::function<std::shared_ptr<BlockingClient>()>;
 
+    enum class Outcome : std::uint8_t {
+        finished,
+        /// Job::run() has been interrupted, and may still be running.
+        overdue,
+        never_started,
+    };
+
     struct Job {
         /// It runs on a worker's thread, possibly after the pool is gone.
         std::function<void(BlockingClient&)> run;
-        /// It runs on the loop's thread. Unless `is_in_time`, run() may still be running.
-        std::function<void(bool is_in_time)> done;
+        /// It runs on the loop's thread.
+        std::function<void(Outcome)> done;
+        Milliseconds wait_max{0};
         Milliseconds timeout{0};
-        /// Urgent jobs are started first, and a quarter of the threads is reserved for them.
+        /// Urgent jobs start first, and in their order. Of the others the newest starts first,
+        /// because its client is the most likely to be still there when the job ends. A quarter of
+        /// the threads is reserved for urgent jobs, and an eighth for the others. Those get only
+        /// one thread while more urgent jobs wait than there are threads.
         bool is_urgent = false;
         /// If it is set, it replaces the worker's own client for this job.
         MakeClient make_client = nullptr;
     };
 
-    /// `name` is the name of the threads. `make_client` may be null if every job has its own.
-    WorkerPool(
-        EventLoop& loop, const Clock& clock, std::string name, std::size_t threads_max,
-        MakeClient make_client);
+    struct Options {
+        /// This is the name of the threads.
+        std::string name;
+        std::size_t threads_max = 0;
+        /// A thread ends, and closes its client, when it has had no job for this long.
+        Milliseconds idle_timeout{0};
+        /// It may be null if every job has its own.
+        MakeClient make_client = nullptr;
+    };
+
+    WorkerPool(EventLoop& loop, const Clock& clock, Options options);
     ~WorkerPool();
     WorkerPool(const WorkerPool&) = delete;
     WorkerPool& operator=(const WorkerPool&) = delete;
@@ -56,19 +75,19 @@ public:
 
 private:
     struct Worker;
-    /// The key is the monotonic deadline and a serial number.
+    /// The key is the monotonic end of the wait and a serial number.
     using Queue = std::map<std::pair<Milliseconds, std::uint64_t>, Job>;
 
     void start_jobs();
     Worker* find_worker(bool is_urgent);
+    void set_deadline(Worker& worker, Milliseconds after);
     void on_finished(Worker& worker);
     void on_timer();
+    void end_idle_workers(Milliseconds now);
 
     EventLoop& loop_;
     const Clock& clock_;
-    const std::string name_;
-    const std::size_t threads_max_;
-    const MakeClient make_client_;
+    const Options options_;
     std::unique_ptr<LoopTimer> timer_;
     std::uint64_t last_serial_ = 0;
     /// The urgent jobs come first.

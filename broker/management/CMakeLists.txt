@@ -1,5 +1,4 @@
 # What the broker holds, as JSON: for `leveret ctl`, for definitions, and for the HTTP API.
-find_package(Boost 1.81 REQUIRED COMPONENTS json)
 
 # Definitions in RabbitMQ's JSON form.
 leveret_library(leveret_definitions COLD CORE_HEADERS
@@ -55,28 +54,26 @@ leveret_library(leveret_management COLD CORE_HEADERS
         controllers/user_controller.cc
         controllers/vhost_controller.cc
         api/oauth_login.cc
+        api/web_files.cc
         api/web_page.cc
     LIBRARIES leveret_definitions leveret_config leveret_session leveret_metrics leveret_http)
 target_compile_definitions(leveret_management PRIVATE LEVERET_VERSION="${PROJECT_VERSION}")
 leveret_optional(leveret_management LINKS "link_controller|link_rows")
-leveret_optional(leveret_management HTTP_API "^controllers/|^api/(access|gzip|management_api|web_page)")
+leveret_optional(leveret_management HTTP_API "^controllers/|^api/(access|gzip|management_api|web_)")
 if(NOT LEVERET_HTTP_API)
     return()
 endif()
 
 # The web page becomes part of the binary.
-find_package(Python3 REQUIRED COMPONENTS Interpreter)
-find_package(ZLIB REQUIRED)
 set(web ${CMAKE_CURRENT_SOURCE_DIR}/../web)
 file(GLOB web_files CONFIGURE_DEPENDS ${web}/page/*)
 add_custom_command(
-    OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/web_files.cc
-    COMMAND ${Python3_EXECUTABLE} ${web}/embed.py ${web}/page
-            ${CMAKE_CURRENT_BINARY_DIR}/web_files.cc
-    DEPENDS ${web}/embed.py ${web_files}
+    OUTPUT ${CMAKE_CURRENT_BINARY_DIR}/web_sources.cc
+    COMMAND ${CMAKE_COMMAND} -DOUTPUT=${CMAKE_CURRENT_BINARY_DIR}/web_sources.cc -P ${web}/embed.cmake
+    DEPENDS ${web}/embed.cmake ${web_files}
     COMMENT "Embedding the web page")
 # A changed page is compiled by itself.
-set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/web_files.cc
-    PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
-target_sources(leveret_management PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/web_files.cc)
+set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/web_sources.cc
+    PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON COMPILE_OPTIONS -Wno-overlength-strings)
+target_sources(leveret_management PRIVATE ${CMAKE_CURRENT_BINARY_DIR}/web_sources.cc)
 target_link_libraries(leveret_management PUBLIC ZLIB::ZLIB)

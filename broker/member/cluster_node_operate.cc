@@ -4,6 +4,8 @@
 #include "cluster/discovery/node_name.h"
 #include "cluster/node/lineage.h"
 
+#include <fmt/ranges.h>
+
 #include <algorithm>
 
 namespace lvt::broker {

@@ -1,5 +1,4 @@
 # What the broker counts, for its readers: Prometheus' text, and the numbers of the HTTP API.
-find_package(Boost 1.81 REQUIRED COMPONENTS json)
 leveret_library(leveret_metrics COLD CORE_HEADERS
     SOURCES exposition.cc link_metrics.cc object_metrics.cc raft_metrics.cc scrape.cc scrape_global.cc stats_json.cc
     LIBRARIES leveret_core leveret_config Boost::json)

@@ -15,7 +15,6 @@ namespace {
 class MqttHost final : public mqtt::Host {
 public:
     explicit MqttHost(NodeContext& node) : node_(node) {}
-    virtual ~MqttHost() = default;
 
     void claim(Bytes key, mqtt::ClientAddress client, bool is_generated) override {
         node_.thread->call([this, key = std::move(key), client, is_generated](Core& core, Time) {
@@ -65,7 +64,7 @@ private:
         const ByteView json = found == all.end() ? ByteView() : found->second;
         if (json == mapping.json) return;
         mapping.json = json;
-        boost::json::error_code error;
+        boost::system::error_code error;
         const boost::json::value value = boost::json::parse(mapping.json, error);
         const std::lock_guard lock(mutex_);
         mapping.vhosts.clear();

@@ -4,6 +4,7 @@
 #include "broker/node/set_aside.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <vector>

@@ -55,6 +55,7 @@ ToldFacts NodeContext::facts() const {
         out.storage_problems = storage_watch->problems();
         if (storage_watch->is_stalled()) out.cannot_serve = out.storage_problems.front();
     }
+    for (const auto& service : services) service->add_facts(out);
     if (member) member->describe(out);
     return out;
 }

@@ -36,6 +36,8 @@ public:
     virtual void on_change() {}
     /// Adds the ports and certificates that ClientPorts does not have. Any thread may call it.
     virtual void describe(NodeDescription&) const {}
+    /// Adds the service's state to what the node reports of itself. It runs on the core's thread.
+    virtual void add_facts(NodeFacts&) const {}
 };
 
 struct NodeContext : NodeParts {
@@ -78,7 +80,7 @@ struct NodeContext : NodeParts {
     std::function<void(OwnedFd)> serve_http_owner;
 
     std::vector<std::unique_ptr<Service>> services;
-    /// It is set after attach(), if the node has a control socket.
+    /// It is set after attach(), if the node has a control socket or is embedded.
     std::unique_ptr<BrokerControl> control;
 };
 

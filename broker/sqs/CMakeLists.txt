@@ -4,7 +4,6 @@ if(NOT LEVERET_SQS)
     return()
 endif()
 leveret_app_sources(server.cc)
-find_package(Boost 1.81 REQUIRED COMPONENTS json)
 
 leveret_library(leveret_sqs CORE_HEADERS
     SOURCES

@@ -163,7 +163,11 @@ void Session::apply(const ChannelFailed& failed) {
 void Session::apply(const SessionFailed& failed) {
     if (state_ != State::logging_in) return close_with(ChannelId(0), *failed.error);
     context_.report_error(ChannelId(0), *failed.error);
-    refuse_login(fmt::format("Virtual host '{}' access denied", vhost_), failed.error->text);
+    const bool may_pass = failed.error->code == amqp::ReplyCode::connection_forced;
+    refuse_login(
+        may_pass ? Bytes(kLoginUnavailable)
+                 : fmt::format("Virtual host '{}' access denied", vhost_),
+        failed.error->text);
 }
 
 void Session::apply(const SessionClosed& closed) {
@@ -209,8 +213,10 @@ std::optional<Milliseconds> Session::next_tick() const {
 
 void Session::on_deadline() {
     if (state_ == State::lingering) return end();
+    if (state_ == State::logging_in)
+        return refuse_login(Bytes(kLoginUnavailable), "the login timed out");
     // A client that has sent nothing is a probe.
-    if (state_ <= State::logging_in && context_.stats->recv_oct > 0)
+    if (state_ < State::logging_in && context_.stats->recv_oct > 0)
         context_.write_log(LogLevel::warning, "the login timed out");
     on_disconnect();
 }

@@ -93,7 +93,9 @@ void Session::apply(const LoginDecided& decided) {
     if (state_ != State::logging_in) return;
     if (!decided.accepted)
         return refuse_login(
-            fmt::format("Access refused for user '{}'", loggable_user(context_.core.user())),
+            decided.is_unavailable
+                ? Bytes(kLoginUnavailable)
+                : fmt::format("Access refused for user '{}'", loggable_user(context_.core.user())),
             *decided.reason);
     context_.name = "session-" + context_.random.name();
     VhostRequest vhost{vhost_};

@@ -8,6 +8,7 @@
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 
@@ -213,12 +214,15 @@ bool meets(const Event& event, std::string_view key, const json::array& values) 
 
 EventFilter::EventFilter(Request& request, std::size_t nodes) {
     const auto read = [&](std::string_view key, json::kind kind) {
+        // Callers pass null to ask for every kind.
+        if (key != "kind") request.refuse_null(key);
         if (auto values = request.list(key, kind)) conditions_.emplace_back(key, *values);
     };
     for (const std::string_view key : words_of(kTextKeys)) read(key, json::kind::string);
     for (const char* const key : {"node", "channel", "code", "fault"}) read(key, json::kind::int64);
     for (const char* const key : {"redelivered", "requeue"}) read(key, json::kind::bool_);
     for (const char* const key : {"headers", "json"}) {
+        request.refuse_null(key);
         const json::object* const pattern = request.object(key);
         if (pattern && !pattern->empty()) conditions_.emplace_back(key, json::array(1, *pattern));
     }
@@ -250,6 +254,17 @@ EventFilter::EventFilter(Request& request, std::size_t nodes) {
 bool EventFilter::matches(const Event& event) const {
     return std::ranges::all_of(
         conditions_, [&](const auto& one) { return meets(event, one.first, one.second); });
+}
+
+std::vector<Bytes> EventFilter::names() const {
+    std::vector<Bytes> names;
+    for (const auto& [key, values] : conditions_) {
+        // A test may assert that something has never been declared.
+        if (key == "kind" && is_among(values, "declare")) return {};
+        if (key != "exchange" && key != "queue") continue;
+        for (const json::value& name : values) names.emplace_back(name.get_string());
+    }
+    return names;
 }
 
 Bytes EventFilter::to_text() const {

@@ -20,6 +20,8 @@ public:
     EventFilter(Request& request, std::size_t nodes);
 
     bool matches(const Event& event) const;
+    /// Returns the queues and exchanges that must have existed for an event to match.
+    std::vector<Bytes> names() const;
     Bytes to_text() const;
 
 private:

@@ -1,5 +1,6 @@
 #include "broker/testkit/kit.h"
 
+#include "broker/core/message/reply_to.h"
 #include "broker/management/json/json_values.h"
 #include "broker/testkit/kit_state.h"
 #include "broker/testkit/queue_queries.h"
@@ -79,6 +80,16 @@ Bytes report_bindings(Nodes& nodes, const Record::Events& events) {
     return out;
 }
 
+/// Without a running node, a name from the definitions cannot be looked up, so it counts as known.
+bool is_known_name(KitState& state, const Bytes& name) {
+    if (name.empty() || name == ByteView(broker::kReplyTo) || state.record.has_named(name))
+        return true;
+    std::optional<bool> exists;
+    state.nodes.for_each(
+        [&](NodeProbe& node) { exists = exists.value_or(false) || node.has_name(name); });
+    return exists.value_or(true);
+}
+
 Bytes report_unfired(const json::array& rules) {
     Bytes never;
     Bytes seldom;
@@ -102,10 +113,24 @@ Answer Kit::events(const json::object& object) {
     const EventFilter filter(request, state_->nodes.size());
     const std::uint64_t after = request.number("after", kNumberMax).value_or(0);
     const std::uint64_t count = request.number("count", kNumberMax).value_or(0);
-    const Milliseconds timeout = request.timeout();
+    const bool expects_none = request.flag("expects_none").value_or(false);
+    const Milliseconds timeout =
+        expects_none ? request.timeout(Milliseconds(0)) : request.timeout();
+    std::vector<Bytes> names = expects_none ? filter.names() : std::vector<Bytes>();
+    if (auto name = request.text("known_name")) names.push_back(std::move(*name));
+    if (expects_none && count > 0) request.reject("'expects_none' does not go with a count");
     if (auto error = request.finish()) return std::move(*error);
     read_input(*state_);
-    return state_->record.find(filter, after, count, timeout);
+    Answer answer = state_->record.find(
+        filter, after, expects_none ? std::nullopt : std::optional(count), timeout);
+    for (const Bytes& name : names) {
+        if (answer.is_ok() && !is_known_name(*state_, name))
+            return Answer::failure(
+                404,
+                "not_found",
+                fmt::format("no queue or exchange has ever had the name '{}'", name));
+    }
+    return answer;
 }
 
 Answer Kit::messages(const json::object& object) { return list_messages(*state_, object); }

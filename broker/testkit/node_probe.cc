@@ -107,6 +107,12 @@ bool NodeProbe::has_input() {
         lane_->drivers(), [](const auto& driver) { return driver && driver->has_input(); });
 }
 
+bool NodeProbe::has_name(ByteView name) const {
+    return std::ranges::any_of(core_.topology().vhosts(), [name](const auto& entry) {
+        return entry.second->find_queue(name) || entry.second->find_exchange(name);
+    });
+}
+
 std::optional<Bytes> NodeProbe::describe_bindings(ByteView vhost, ByteView name) const {
     constexpr std::size_t shown_max = 20;
     const broker::VirtualHost* const host = core_.topology().find_vhost(vhost);

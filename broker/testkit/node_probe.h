@@ -90,6 +90,8 @@ public:
     bool has_input();
     /// Returns the bindings of the exchange as text, or nothing if there is no such exchange.
     std::optional<Bytes> describe_bindings(ByteView vhost, ByteView exchange) const;
+    /// Returns true if any virtual host has a queue or an exchange with this name.
+    bool has_name(ByteView name) const;
     /// Begins to read the queue's messages. Returns null if this node does not have them. An
     /// isolated node is about to lose those of replicated queues.
     std::shared_ptr<QueueBrowse> browse(

@@ -8,6 +8,9 @@ namespace lvt::testkit {
 
 namespace {
 
+/// With this many names, any other counts as known too.
+constexpr std::size_t kNamesMax = 100'000;
+
 /// A message counts for each of its events, although they may share it.
 std::size_t bytes_of(const Event& event) {
     constexpr std::size_t field_bytes = 96;
@@ -30,6 +33,7 @@ void Record::append(std::vector<Event>& events) {
     for (Event& event : events) {
         event.number = ++last_;
         bytes_ += bytes_of(event);
+        note_names(event);
         events_.push_back(std::make_shared<const Event>(std::move(event)));
     }
     events.clear();
@@ -40,8 +44,26 @@ void Record::append(std::vector<Event>& events) {
     changed_.notify_all();
 }
 
+void Record::note_names(const Event& event) {
+    const auto note = [&](const char* key) {
+        const boost::json::value* const name = event.fields.if_contains(key);
+        if (name && name->is_string() && names_.size() < kNamesMax)
+            names_.emplace(name->get_string());
+        return name && *name == "";
+    };
+    note("queue");
+    // The default exchange takes the routing key as a queue's name.
+    if (note("exchange")) note("routing_key");
+}
+
+bool Record::has_named(const Bytes& name) const {
+    const std::lock_guard lock(mutex_);
+    return names_.size() == kNamesMax || names_.contains(name);
+}
+
 Answer Record::find(
-    const EventFilter& filter, std::uint64_t after, std::uint64_t count, Milliseconds timeout) {
+    const EventFilter& filter, std::uint64_t after, std::optional<std::uint64_t> count,
+    Milliseconds timeout) {
     const Milliseconds deadline = clock_.now().monotonic + timeout;
     Events found;
     std::unique_lock lock(mutex_);
@@ -63,17 +85,17 @@ Answer Record::find(
             if (filter.matches(*events_[at])) found.push_back(events_[at]);
         after = std::max(after, last_);
         const Milliseconds left = deadline - clock_.now().monotonic;
-        if (found.size() >= count || left <= Milliseconds(0)) break;
+        if ((count && found.size() >= *count) || left <= Milliseconds(0)) break;
         changed_.wait_for(lock, left);
     }
     const std::uint64_t last = last_;
     lock.unlock();
     Answer answer;
-    if (found.size() < count) {
+    if (count && found.size() < *count) {
         answer = Answer::timeout(fmt::format(
             "{} of {} expected events came within {} ms:{}",
             found.size(),
-            count,
+            *count,
             timeout.count(),
             filter.to_text()));
     }

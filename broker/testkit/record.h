@@ -21,9 +21,13 @@ public:
 
     /// Numbers the events, and makes them visible together. The vector is empty afterwards.
     void append(std::vector<Event>& events);
-    /// Returns the matches after the number `after`, as soon as there are `count` of them.
+    /// Returns the matches after the number `after`, as soon as there are `count` of them. Without
+    /// a count, it returns those that exist after the timeout.
     Answer find(
-        const EventFilter& filter, std::uint64_t after, std::uint64_t count, Milliseconds timeout);
+        const EventFilter& filter, std::uint64_t after, std::optional<std::uint64_t> count,
+        Milliseconds timeout);
+    /// Returns false if no event has named this queue or exchange, not even before clear().
+    bool has_named(const Bytes& name) const;
     Events newest(std::size_t count) const;
     std::uint64_t last() const;
 
@@ -37,6 +41,8 @@ public:
     void close();
 
 private:
+    void note_names(const Event& event);
+
     const std::size_t bytes_max_;
     const SystemClock clock_;
     mutable std::mutex mutex_;
@@ -47,6 +53,7 @@ private:
     /// This is the newest event that the limit has dropped since clear(), or 0.
     std::uint64_t dropped_ = 0;
     std::set<Bytes> auto_acks_;
+    std::set<Bytes> names_;
     bool closed_ = false;
 };
 

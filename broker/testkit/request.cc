@@ -1,6 +1,7 @@
 #include "broker/testkit/request.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 
@@ -50,9 +51,17 @@ std::optional<json::array> Request::list(std::string_view key, json::kind kind) 
     return std::nullopt;
 }
 
-Milliseconds Request::timeout() {
+Milliseconds Request::timeout(Milliseconds fallback) {
     constexpr std::uint64_t day_ms = 86'400'000;
-    return Milliseconds(number("timeout_ms", day_ms).value_or(5000));
+    return Milliseconds(number("timeout_ms", day_ms).value_or(fallback.count()));
+}
+
+void Request::refuse_null(std::string_view keys) {
+    for (const std::string_view key : words_of(keys)) {
+        const json::value* const value = object_.if_contains(key);
+        if (value && value->is_null())
+            reject(fmt::format("'{}' has no value; leave it out to match everything", key));
+    }
 }
 
 void Request::reject(Bytes reason) {

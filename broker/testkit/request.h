@@ -20,7 +20,10 @@ public:
     std::optional<Bytes> word(std::string_view key, WordList valid);
     /// Reads one value of this kind, or a list of them. `int64` stands for all whole numbers.
     std::optional<boost::json::array> list(std::string_view key, boost::json::kind kind);
-    Milliseconds timeout();
+    Milliseconds timeout(Milliseconds fallback = Milliseconds(5000));
+    /// Rejects null for these keys, which are separated by spaces. A filter without them would
+    /// match more than its author meant.
+    void refuse_null(std::string_view keys);
 
     void reject(Bytes reason);
     /// Returns the first rejection, whatever keys have not been read.

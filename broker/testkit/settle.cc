@@ -2,6 +2,8 @@
 
 #include "broker/management/json/json_values.h"
 
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <map>
 #include <set>

@@ -3,6 +3,7 @@
 #include "protocol/base/edit_distance.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cctype>

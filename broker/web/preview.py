@@ -10,10 +10,9 @@ An edit is seen when the browser loads the page anew.
 import argparse
 import http.client
 import http.server
+import mimetypes
 import urllib.parse
 from pathlib import Path
-
-from embed import files_of, type_of
 
 PAGE = Path(__file__).resolve().parent / "page"
 # Of one connection only.
@@ -34,16 +33,15 @@ class Handler(http.server.BaseHTTPRequestHandler):
         path = urllib.parse.urlsplit(self.path).path
         if path.startswith(self.below + "/api/"):
             return self.forward()
-        # A file may have changed since the page named it: its name counts,
-        # not the digest before it.
-        files = {Path(name).name: content
-                 for name, content in files_of(PAGE).items()}
-        name = "" if path == self.below + "/" else Path(path).name
-        if name not in files or not path.startswith(self.below + "/"):
+        is_page = path == self.below + "/"
+        file = PAGE / ("index.html" if is_page else Path(path).name)
+        if not file.is_file() or not path.startswith(self.below + "/"):
             return self.answer(404, [], b"")
-        headers = [("content-type", type_of(name)),
+        content = file.read_bytes()
+        headers = [("content-type", f"{mimetypes.guess_type(file.name)[0]}; charset=utf-8"),
                    ("cache-control", "no-store")]
-        return self.answer(200, headers, files[name])
+        return self.answer(
+            200, headers, content.replace(b"{folder}", b"page") if is_page else content)
 
     def forward(self) -> None:
         """Asks the broker the same."""

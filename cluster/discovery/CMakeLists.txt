@@ -1,5 +1,3 @@
-find_package(Boost 1.81 REQUIRED COMPONENTS json)
-
 # One file a mechanism. libcurl is loaded when it is first needed, so only its headers are used here.
 leveret_library(leveret_discovery COLD
     SOURCES
@@ -35,12 +33,9 @@ if(NOT LEVERET_DISCOVERY)
     return()
 endif()
 
-find_package(CURL REQUIRED)
-find_path(CARES_INCLUDE_DIR ares.h REQUIRED)
-find_library(CARES_LIBRARY cares REQUIRED)
-find_path(PUGIXML_INCLUDE_DIR pugixml.hpp REQUIRED)
-find_library(PUGIXML_LIBRARY pugixml REQUIRED)
 target_include_directories(
     leveret_discovery SYSTEM PRIVATE
-    ${CURL_INCLUDE_DIRS} ${CARES_INCLUDE_DIR} ${PUGIXML_INCLUDE_DIR})
+    ${CURL_INCLUDE_DIR} ${CARES_INCLUDE_DIR} ${PUGIXML_INCLUDE_DIR})
 target_link_libraries(leveret_discovery PRIVATE ${CARES_LIBRARY} ${PUGIXML_LIBRARY})
+# c-ares 1.18 lacks the functions that later versions recommend.
+target_compile_definitions(leveret_discovery PRIVATE CARES_NO_DEPRECATED)

@@ -46,6 +46,12 @@ Loaded load() {
     find(handle, "curl_multi_info_read", to.multi_info_read, out.fault);
     if (out.fault.empty() && global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK)
         out.fault = "libcurl cannot be initialised";
+    decltype(&::curl_version_info) version_info = nullptr;
+    find(handle, "curl_version_info", version_info, out.fault);
+    const char* const tls =
+        out.fault.empty() ? version_info(CURLVERSION_NOW)->ssl_version : nullptr;
+    if (tls && std::string_view(tls).starts_with("OpenSSL/"))
+        to.openssl = ::dlsym(handle, "SSL_CTX_new");
     return out;
 }
 

@@ -24,6 +24,8 @@ struct CurlLibrary {
     decltype(&::curl_multi_poll) multi_poll = nullptr;
     decltype(&::curl_multi_wakeup) multi_wakeup = nullptr;
     decltype(&::curl_multi_info_read) multi_info_read = nullptr;
+    /// This is the address of SSL_CTX_new in the OpenSSL that libcurl uses, or else null.
+    const void* openssl = nullptr;
 };
 
 /// Loaded once, for the rest of the process. ErrorKind::not_found: it is not installed. Any thread.

@@ -5,6 +5,7 @@
 #include "cluster/discovery/registry.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 

@@ -7,6 +7,7 @@
 
 #include <boost/json/parse.hpp>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <atomic>
@@ -43,6 +44,11 @@ std::size_t take_header(char* data, std::size_t, std::size_t size, void* to) {
         return size;
     answer.response.headers[lower_case(line.substr(0, colon))] = trimmed(line.substr(colon + 1));
     return size;
+}
+
+CURLcode add_authorities(CURL* /*handle*/, void* ssl_context, void* options) {
+    const bool is_added = static_cast<const TlsOptions*>(options)->add_authorities(ssl_context);
+    return is_added ? CURLE_OK : CURLE_SSL_CACERT_BADFILE;
 }
 
 /// Asking again changes nothing: files, names and certificates are wrong.
@@ -91,6 +97,7 @@ public:
     ~Transfer() {
         curl_.easy_cleanup(handle_);
         curl_.slist_free_all(headers_);
+        curl_.slist_free_all(connect_to_);
     }
     Transfer(const Transfer&) = delete;
     Transfer& operator=(const Transfer&) = delete;
@@ -140,6 +147,12 @@ private:
             add_header("Expect:");
         }
         set(CURLOPT_HTTPHEADER, headers_);
+        if (!request.connect_host.empty()) {
+            const std::string rule = fmt::format("::{}:", request.connect_host);
+            connect_to_ = curl_.slist_append(nullptr, rule.c_str());
+            ASSERT(connect_to_);
+            set(CURLOPT_CONNECT_TO, connect_to_);
+        }
         set_text(CURLOPT_USERNAME, request.user);
         set_text(CURLOPT_PASSWORD, request.password);
         if (!request.aws) return;
@@ -164,6 +177,12 @@ private:
         set_text(CURLOPT_CAINFO, tls.ca_file);
         if (tls.trusts_only_ca_file && !tls.ca_file.empty())
             set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
+        if (tls.add_authorities) {
+            set(CURLOPT_CAINFO, static_cast<const char*>(nullptr));
+            set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
+            set(CURLOPT_SSL_CTX_FUNCTION, &add_authorities);
+            set(CURLOPT_SSL_CTX_DATA, static_cast<const void*>(&tls));
+        }
         set_text(CURLOPT_SSLCERT, tls.certificate_file);
         set_text(CURLOPT_SSLKEY, tls.key_file);
         set_text(CURLOPT_KEYPASSWD, tls.key_password);
@@ -181,6 +200,7 @@ private:
     const CurlLibrary& curl_;
     CURL* const handle_;
     curl_slist* headers_ = nullptr;
+    curl_slist* connect_to_ = nullptr;
     Answer answer_;
     char fault_[CURL_ERROR_SIZE] = {};
 };

@@ -10,6 +10,7 @@
 
 #include <boost/json/value.hpp>
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -35,6 +36,9 @@ struct TlsOptions {
     bool verify_host = true;
     /// The system's authorities are not trusted in addition to those of `ca_file`.
     bool trusts_only_ca_file = false;
+    /// If it is set, libcurl loads no authorities. The function adds them to the SSL_CTX of each
+    /// new connection, and returns false if it cannot. It requires CurlLibrary::openssl.
+    std::function<bool(void* ssl_context)> add_authorities = nullptr;
 };
 
 /// The keys below a mechanism's word for TLS ("ssl_options").
@@ -80,6 +84,8 @@ struct HttpRequest {
     bool without_proxy = false;
     /// Goes on after the first cancel().
     bool after_cancel = false;
+    /// Unless it is empty, the connection goes to this host. TLS still expects the URL's host.
+    std::string connect_host = {};
 };
 
 struct HttpResponse {

@@ -4,6 +4,7 @@
 #include "protocol/base/assert.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 

@@ -1,6 +1,7 @@
 #include "cluster/node/cluster_mark.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 namespace lvt::cluster {
 

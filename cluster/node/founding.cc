@@ -1,6 +1,7 @@
 #include "cluster/node/founding.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 

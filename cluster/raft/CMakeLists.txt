@@ -1,36 +1,17 @@
-# libraft: 0.22.1, no other. 0.15 of bookworm itself loses applied entries, later ones free what this one leaves to us. The static
-# library: what runs is then what was tested, and only the consensus core of it is taken (LGPL-3 with an exception for this).
-set(LEVERET_RAFT_SOURCE "" CACHE PATH
-    "Unpacked source of libraft 0.22.1: it is built along with its assertions and our flags, e.g. sanitizers")
-
 if(LEVERET_RAFT_SOURCE)
     file(GLOB raft_sources ${LEVERET_RAFT_SOURCE}/src/*.c)
     list(FILTER raft_sources EXCLUDE REGEX "/(uv[^/]*|compress|fixture)\\.c$")
     add_library(leveret_libraft STATIC ${raft_sources})
     target_include_directories(leveret_libraft SYSTEM PUBLIC
         $<BUILD_INTERFACE:${LEVERET_RAFT_SOURCE}/include>)
+    # libraft's own configure script makes this header. Its one variable may be empty.
+    if(NOT EXISTS ${LEVERET_RAFT_SOURCE}/include/raft.h)
+        configure_file(${LEVERET_RAFT_SOURCE}/include/raft.h.in libraft/include/raft.h @ONLY)
+        target_include_directories(leveret_libraft SYSTEM PUBLIC
+            $<BUILD_INTERFACE:${CMAKE_CURRENT_BINARY_DIR}/libraft/include>)
+    endif()
     target_compile_options(leveret_libraft PRIVATE -w -UNDEBUG)
     target_compile_definitions(leveret_libraft PRIVATE _GNU_SOURCE)
-    set(raft_header ${LEVERET_RAFT_SOURCE}/include/raft.h)
-else()
-    find_path(RAFT_INCLUDE_DIR raft.h)
-    find_library(RAFT_LIBRARY NAMES libraft.a)
-    set(raft_header ${RAFT_INCLUDE_DIR}/raft.h)
-endif()
-
-set(raft_version "none")
-if(EXISTS ${raft_header} AND (LEVERET_RAFT_SOURCE OR RAFT_LIBRARY))
-    set(raft_version "")
-    foreach(part MAJOR MINOR RELEASE)
-        file(STRINGS ${raft_header} line REGEX "^#define RAFT_VERSION_${part} ")
-        string(REGEX MATCH "[0-9]+" number "${line}")
-        list(APPEND raft_version "${number}")
-    endforeach()
-    list(JOIN raft_version "." raft_version)
-endif()
-if(NOT raft_version STREQUAL "0.22.1")
-    message(FATAL_ERROR "libraft 0.22.1 is needed, found: ${raft_version}. "
-        "It is libraft-dev of bookworm-backports; ./dev build installs it.")
 endif()
 
 leveret_library(leveret_raft

@@ -17,6 +17,8 @@ import (
 	"unicode/utf8"
 )
 
+const defaultTimeout = 5 * time.Second
+
 // T is the part of testing.TB that a broker uses.
 type T interface {
 	Helper()
@@ -69,7 +71,7 @@ type Node struct {
 // a fault rule has not fired as often as it asks for, and logs its report if the test has failed.
 func Start(t T, options Options) *Broker {
 	t.Helper()
-	broker := &Broker{Timeout: 5 * time.Second, t: t}
+	broker := &Broker{Timeout: defaultTimeout, t: t}
 	child := &process{}
 	if err := child.start(options, broker); err != nil {
 		t.Fatalf("%v", err)
@@ -151,9 +153,16 @@ func (broker *Broker) Events(filter Filter) []Event {
 }
 
 // Expect waits until count events match, past ones included, and returns all that do. A count of 0
-// fails if an event matches.
+// fails if an event matches now, or within a Timeout that the test has changed.
 func (broker *Broker) Expect(count int, filter Filter) []Event {
 	broker.t.Helper()
+	if count == 0 {
+		none := Fields{"expects_none": true}
+		if broker.Timeout == defaultTimeout {
+			none["timeout_ms"] = 0
+		}
+		filter.Where = none.with(filter.Where)
+	}
 	found := broker.find(count, filter)
 	if count == 0 && len(found) > 0 {
 		broker.t.Fatalf("expected no event, but %d match", len(found))
@@ -202,7 +211,7 @@ func (broker *Broker) find(count int, filter Filter) []Event {
 func (broker *Broker) Published(name string) []Message {
 	broker.t.Helper()
 	messages := []Message{}
-	for _, event := range broker.Events(Filter{Where: Fields{"kind": "publish"}}) {
+	for _, event := range broker.Events(Filter{Where: Fields{"kind": "publish", "known_name": name}}) {
 		if event.Exchange == name || (event.Exchange == "" && event.RoutingKey == name) {
 			messages = append(messages, event.Message)
 		}
@@ -269,7 +278,7 @@ func (broker *Broker) Heal() {
 // Reset empties the queues, the record and the rules. Definitions and connections stay.
 func (broker *Broker) Reset() {
 	broker.t.Helper()
-	broker.must("POST", "/test/reset", nil, nil)
+	broker.must("POST", "/test/reset", Fields{"verify": true}, nil)
 }
 
 // Report returns the last events and the queues as text, or the reason why it cannot.

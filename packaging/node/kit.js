@@ -5,7 +5,7 @@
 const { checkArguments, checkKeys } = require('./kit_checks.js');
 const { findEvents, kindFilter } = require('./kit_events.js');
 const { KitError, runCtl } = require('./kit_process.js');
-const { fromProtocol, parseMessage, toProtocol, waiting } = require('./kit_values.js');
+const { fromProtocol, parseMessage, toProtocol, waiting, withNulls } = require('./kit_values.js');
 
 /** @import * as Api from './index.d.ts' */
 /** @import { KitProcess } from './kit_process.js' */
@@ -137,7 +137,8 @@ class TestBroker {
         checkArguments("expect('publish', { count: 2 })", [kind, filter, ...more],
             'string|array|object|undefined', 'object');
         const given = { ...kindFilter(kind), ...filter };
-        const found = await findEvents(this, { ...given, count: given.count ?? 1 });
+        const found = await findEvents(this, { ...given, count: given.count ?? 1 },
+            given.count === 0 ? { expects_none: true, timeout_ms: 0 } : {});
         if (given.count === 0 && found.length > 0) {
             throw new KitError(`expected no event, but ${found.length} match`, 'unexpected');
         }
@@ -156,7 +157,8 @@ class TestBroker {
         const predicate = (/** @type {Api.Event} */ { message }) => message &&
             [undefined, message.exchange, message.exchange || message.routingKey].includes(name) &&
             isWanted(message);
-        const events = await findEvents(this, { kind: 'publish', ...filter, predicate });
+        const events = await findEvents(this, { kind: 'publish', ...filter, predicate },
+            { known_name: name });
         return events.flatMap(one => one.message ?? []);
     }
 
@@ -195,7 +197,7 @@ class TestBroker {
     /** @type {Api.TestBroker['fault']} */
     async fault(rule, ...more) {
         checkArguments("fault({ do: 'nack', times: 2 })", [rule, ...more], 'object');
-        const { id } = await this.call('POST', '/test/faults', toProtocol(rule));
+        const { id } = await this.call('POST', '/test/faults', toProtocol(withNulls(rule)));
         const release = async () => { await this.call('DELETE', `/test/faults/${id}`); };
         const fired = async () => {
             const { faults } = await this.call('GET', '/test/faults');
@@ -235,7 +237,7 @@ class TestBroker {
     crash(...given) { return this.#onAllNodes('crash', given); }
     /** @param {unknown[]} given */
     start(...given) { return this.#onAllNodes('start', given); }
-    async reset() { await this.call('POST', '/test/reset'); }
+    async reset() { await this.call('POST', '/test/reset', { verify: true }); }
 
     /**
      * @param {'stop' | 'crash' | 'start'} action

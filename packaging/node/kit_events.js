@@ -5,7 +5,7 @@ const { performance } = require('node:perf_hooks');
 
 const { checkArguments } = require('./kit_checks.js');
 const { KitError } = require('./kit_process.js');
-const { parseEvent, waiting } = require('./kit_values.js');
+const { parseEvent, waiting, withNulls } = require('./kit_values.js');
 
 /** @import * as Api from './index.d.ts' */
 
@@ -21,10 +21,11 @@ function kindFilter(kind) {
  * The broker cannot run a predicate, so each round asks it for the missing number of events.
  * @param {Api.TestBroker} broker
  * @param {Api.Filter} filter
+ * @param {object} [defaults] These fields of the protocol apply unless the filter sets them.
  */
-async function findEvents(broker, { predicate = () => true, ...filter }) {
+async function findEvents(broker, { predicate = () => true, ...filter }, defaults = {}) {
     checkArguments('{ predicate: event => true }', [predicate], 'function');
-    const query = waiting(filter);
+    const query = waiting(withNulls(filter), defaults);
     const count = filter.count ?? 0;
     const deadline = performance.now() + query.timeout_ms;
     /** @type {Api.Event[]} */

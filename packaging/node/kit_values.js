@@ -25,11 +25,21 @@ function toProtocol(fields) {
 }
 
 /**
+ * JSON would drop a condition that is undefined, whereas the broker refuses a null.
+ * @param {object} fields
+ */
+function withNulls(fields) {
+    return Object.fromEntries(Object.entries(fields).map(([key, value]) => [key, value ?? null]));
+}
+
+/**
  * Returns the request of a call that waits.
  * @param {object & Api.Waiting} options
+ * @param {object} [defaults] These are fields of the protocol.
  */
-function waiting(options) {
-    const request = toProtocol(options);
+function waiting(options, defaults = {}) {
+    /** @type {Record<string, any>} */
+    const request = { ...defaults, ...toProtocol(options) };
     const timeout = request.timeout_ms ?? DEFAULT_TIMEOUT;
     return { ...request, timeout_ms: timeout === Infinity ? TIMEOUT_MAX : timeout };
 }
@@ -66,4 +76,4 @@ function parseEvent(fields) {
     return event;
 }
 
-module.exports = { fromProtocol, parseEvent, parseMessage, toProtocol, waiting };
+module.exports = { fromProtocol, parseEvent, parseMessage, toProtocol, waiting, withNulls };

@@ -4,6 +4,7 @@
 
 #include <boost/beast/http/basic_parser.hpp>
 #include <boost/beast/http/error.hpp>
+#include <boost/version.hpp>
 
 #include <utility>
 
@@ -59,6 +60,9 @@ private:
         // Trailers are dropped, because the handler did not see them when it admitted the request.
         if (!is_header_done()) request.headers.emplace_back(name, value);
     }
+#if BOOST_VERSION >= 109000
+    void on_trailer_field_impl(beast::http::field, Text, Text, error_code&) override {}
+#endif
     void on_header_impl(error_code&) override {}
     void on_body_init_impl(const boost::optional<std::uint64_t>& length, error_code&) override {
         if (length) request.body.reserve(static_cast<std::size_t>(*length));

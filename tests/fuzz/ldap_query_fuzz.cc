@@ -1,8 +1,10 @@
 // An LDAP query is rejected or can be evaluated, a term survives being written, and no name leaves
-// its place in a DN or a filter. The HTTP backend's replies are read from the same bytes.
+// its place in a DN or a filter. The HTTP backend's replies and redirects are read from the same
+// bytes.
 #include "broker/config/syntax/erlang_writer.h"
 #include "broker/logins/http_user_service.h"
 #include "broker/logins/ldap/query_evaluator.h"
+#include "broker/logins/web_url.h"
 #include "protocol/base/assert.h"
 
 #include <algorithm>
@@ -38,6 +40,10 @@ void check(ByteView text) {
     const Account claimed{"u", "s3cret"};
     const ServiceReply reply = read_http_verdict({200, Bytes(text)}, &claimed);
     ASSERT(reply.reason.find(claimed.password) == Bytes::npos);
+    if (const auto target = redirect_target("https://host/a?b", text))
+        ASSERT(target->starts_with("https://host/"));
+    if (const auto url = split_url(text))
+        ASSERT(text.ends_with(Bytes(url->host).append(url->port).append(url->rest)));
 }
 
 }  // namespace

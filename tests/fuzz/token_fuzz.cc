@@ -44,7 +44,7 @@ void check_token(const Jwt& token) {
     ASSERT(signature.has_error());
     check_refusal(signature);
     check_refusal(check_algorithm(provider, token));
-    check_refusal(check_issuer(provider, "", token));
+    check_refusal(check_issuer(provider, {}, token));
     check_refusal(find_resource_server(kSettings, token));
     const Milliseconds now(1'700'000'000'000);
     const Result<Principal> user = principal_of_token(kSettings, kSettings.servers[0], token, now);

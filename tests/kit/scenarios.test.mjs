@@ -117,7 +117,8 @@ test('a value that JSON would lose is rejected', () => leveret.test(async mq => 
     await assert.rejects(mq.settle({ empty: new Set(['jobs']) }), TypeError);
     await assert.rejects(mq.publish('', 'jobs', new ArrayBuffer(1)), TypeError);
     await assert.rejects(leveret.test(function* body() { yield; }), TypeError);
-    await mq.expect('publish', { queue: undefined, json: { at: new Date(0) }, timeout: Infinity });
+    await assert.rejects(mq.expect('publish', { queue: undefined }), /'queue' has no value/);
+    await mq.expect('publish', { count: undefined, json: { at: new Date(0) }, timeout: Infinity });
 }));
 
 test('a predicate filters events, and is waited for', () => leveret.test(async mq => {
@@ -143,7 +144,8 @@ test('options reach the broker, and objects are sent as JSON', async context => 
     const [message] = await mq.published('jobs');
     assert.deepEqual(message.json, { id: 1 });
     assert.equal(message.properties.contentType, 'application/json');
-    assert.deepEqual(await mq.published('other'), []);
+    assert.deepEqual(await mq.published('amq.topic'), []);
+    await assert.rejects(mq.published('other'), /has ever had the name 'other'/);
     assert.match(`${mq.url} ${readFileSync(mq.caFile)}`, /^amqps:.*BEGIN CERTIFICATE/);
     assert.match(await mq.ctl('list_queues', '-p', 'a/b'), /jobs\t1/);
     await assert.rejects(mq.ctl('list_quues'), { code: 'ctl' });

@@ -30,3 +30,5 @@ leveret_test(http_codec_test
         http/response_writer_test.cc
     LIBRARIES leveret_http_codec
     LABELS http)
+
+leveret_python_test(protocol.generated_methods generated_methods_test LABELS protocol quick)

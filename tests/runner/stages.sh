@@ -16,6 +16,8 @@ run_ctest() {
     mkdir -p build/results
     rm -f "$file"
     results+=("$file")
+    # While the kernel writes a build's files, a broker's sync can outlast a client's timeout.
+    sync --file-system build
     timed "$1 tests" "${ctest_prefix[@]}" \
         ctest --test-dir "build/$2" --parallel $((2 * $(nproc))) --timeout 900 \
         --output-on-failure --output-junit "$file" --test-output-truncation head \

@@ -275,6 +275,41 @@ TEST_P(TableRepairTest, LosesOnlyTheDamagedBlocks) {
     for (const Path& table : db->tables()) EXPECT_TRUE(check_table(table).has_value());
 }
 
+// The first three tables overlap in a chain, or only the first two do. The last one overlaps none.
+TEST_P(TableRepairTest, KeepsOverlappingTablesAndCopiesNoOthers) {
+    std::unique_ptr<ChunkDb> db = open();
+    const std::vector<std::vector<std::uint64_t>> tables{
+        {1, 3, 5}, {4, 8}, {GetParam() ? 7u : 9u, 10}, {11, 12}};
+    for (const std::vector<std::uint64_t>& ids : tables) {
+        ChunkDb::Batch batch;
+        for (const std::uint64_t id : ids) batch.put(kBodies, key(id), value(id));
+        ASSERT_TRUE(db->write(batch).has_value());
+        ASSERT_TRUE(db->flush().has_value());
+    }
+    const Path newest = std::ranges::max(db->tables());
+    db.reset();
+    damage_value(3);
+    db = open();
+    const Result<void> repaired = db->repair();
+    ASSERT_TRUE(repaired.has_value()) << repaired.error().message;
+    EXPECT_EQ(std::ranges::count(db->tables(), newest), 1);
+    for (const std::vector<std::uint64_t>& ids : tables) {
+        for (const std::uint64_t id : ids)
+            EXPECT_EQ(db->get(kBodies, key(id)).value() == value(id), id != 3) << id;
+    }
+}
+
+TEST_F(StoreDamage, AStartRemovesTheCopiesOfAnInterruptedRepair) {
+    write(1, 0);
+    const Path copies = options_.dir / "store" / "repair";
+    files::create_directory(copies);
+    files::create_hard_link(largest_table(), copies / "000009.sst");
+    InspectedStore store(options_);
+    ASSERT_TRUE(store.open().has_value());
+    EXPECT_FALSE(files::exists(copies));
+    EXPECT_EQ(store.read_all(expected_).missing, 0u);
+}
+
 TEST_F(StoreDamage, ALostPointerToTheManifestCostsNothing) {
     write(1, 0);
     files::remove(options_.dir / "store" / "CURRENT");

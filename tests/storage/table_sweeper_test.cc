@@ -32,7 +32,7 @@ protected:
         options.dir = "/store";
         options.compacts_itself = false;
         options.file_system = rocks_files_on(fs_);
-        db_ = std::move(ChunkDb::open(options).value());
+        db_ = ChunkDb::open(options).value();
     }
     /// Writes one table, with chunks of two messages whose seqs are `step` apart.
     void write_chunks(QueueUid queue, Seq first, Seq step = 1) {

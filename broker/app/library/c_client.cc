@@ -1,13 +1,14 @@
 // Implements leveret/leveret_client.h with leveret::Client. No exception leaves these functions.
 #include "broker/app/library/c_broker.h"
+#include "broker/app/library/c_status.h"
 #include "broker/app/library/c_values.h"
 #include "leveret/client.h"
 #include "leveret/leveret_client.h"
 
 #include <algorithm>
-#include <array>
 #include <chrono>
 #include <cstring>
+#include <functional>
 #include <memory>
 #include <stdexcept>
 #include <string>
@@ -36,66 +37,6 @@ struct leveret_delivery {
 
 namespace lvt::c_client {
 namespace {
-
-using Outcome = leveret::Result<void>;
-
-/// It has a fixed size, so that reporting a lack of memory needs none.
-thread_local std::array<char, 1024> last_error{};
-
-template <std::size_t Size>
-void copy_text(std::string_view text, char* out) {
-    out[text.copy(out, Size - 1)] = '\0';
-}
-
-leveret_status status_of(leveret::ErrorCode code) {
-    using enum leveret::ErrorCode;
-    switch (code) {
-        case invalid:
-            return LEVERET_INVALID;
-        case not_found:
-            return LEVERET_NOT_FOUND;
-        case access_refused:
-            return LEVERET_ACCESS_REFUSED;
-        case unroutable:
-            return LEVERET_UNROUTABLE;
-        case nacked:
-            return LEVERET_NACKED;
-        case timeout:
-            return LEVERET_TIMEOUT;
-        case disconnected:
-            return LEVERET_DISCONNECTED;
-        case closed:
-            return LEVERET_CLOSED;
-        case other:
-            break;
-    }
-    return LEVERET_FAILED;
-}
-
-leveret_status report(leveret_status status, std::string_view reason) {
-    copy_text<sizeof last_error>(reason, last_error.data());
-    return status;
-}
-
-/// Runs `call`, which returns a leveret::Result, and turns its error or exception into a status.
-template <class Call>
-leveret_status attempt(const Call& call) {
-    try {
-        const auto result = call();
-        if (result) return LEVERET_OK;
-        return report(status_of(result.error().code), result.error().message);
-    } catch (const std::invalid_argument& failure) {
-        return report(LEVERET_INVALID, failure.what());
-    } catch (const std::exception& failure) {
-        return report(LEVERET_FAILED, failure.what());
-    }
-}
-
-template <class T>
-T& required(T* pointer, const char* what) {
-    if (pointer == nullptr) throw std::invalid_argument(std::string(what) + " is NULL");
-    return *pointer;
-}
 
 /// Returns the place for a new handle, which is NULL unless the call succeeds.
 template <class Handle>
@@ -187,12 +128,24 @@ Outcome store_count(const leveret::Result<std::uint32_t>& result, std::uint32_t*
     return {};
 }
 
-bool settle_and_free(leveret_delivery* delivery, bool (leveret::Delivery::*settle)()) {
+/// `settle` gets the leveret::Delivery.
+template <class Settle>
+bool settle_and_free(leveret_delivery* delivery, const Settle& settle) {
     const std::unique_ptr<leveret_delivery> owned(delivery);
     return owned && attempt([&]() -> Outcome {
-                        if ((owned->delivery.*settle)()) return {};
+                        if (std::invoke(settle, owned->delivery)) return {};
                         return leveret::Error{"the delivery's channel is lost"};
                     }) == LEVERET_OK;
+}
+
+Outcome connect_to_urls(
+    const char* const* urls, std::size_t count, const leveret::ClientOptions& options,
+    leveret_client** client) {
+    leveret_client*& out = cleared(client);
+    const char* const* const first = &required(urls, "the list of URLs");
+    std::vector<std::string> list(count);
+    std::transform(first, first + count, list.begin(), or_empty);
+    return hand_out(leveret::Client::connect_any(list, options), out);
 }
 
 }  // namespace
@@ -220,13 +173,29 @@ leveret_status leveret_connect(
 leveret_status leveret_connect_urls(
     const char* const* urls, size_t count, const leveret_client_options* options,
     leveret_client** client) {
+    return c::attempt(
+        [&] { return c::connect_to_urls(urls, count, c::client_options(options), client); });
+}
+
+leveret_status leveret_connect_in_background(
+    const char* const* urls, size_t count, const leveret_client_options* options,
+    leveret_callback on_connection, void* context, leveret_client** client) {
     return c::attempt([&] {
-        leveret_client*& out = c::cleared(client);
-        const char* const* const first = &c::required(urls, "the list of URLs");
-        std::vector<std::string> list(count);
-        std::transform(first, first + count, list.begin(), c::or_empty);
-        return c::hand_out(leveret::Client::connect_any(list, c::client_options(options)), out);
+        leveret::ClientOptions own = c::client_options(options);
+        own.connect_in_background = true;
+        if (on_connection != nullptr) {
+            own.on_connected = [=] { on_connection(context, LEVERET_OK, ""); };
+            own.on_disconnected = [=](const leveret::Error& error) {
+                on_connection(context, LEVERET_DISCONNECTED, error.message.c_str());
+            };
+        }
+        return c::connect_to_urls(urls, count, own, client);
     });
+}
+
+leveret_status leveret_stop_client(leveret_client* client, uint32_t limit_ms) {
+    return c::attempt(
+        [&] { return c::client_of(client).close(std::chrono::milliseconds(limit_ms)); });
 }
 
 leveret_status leveret_close(leveret_client* client) {
@@ -352,6 +321,10 @@ bool leveret_delivery_redelivered(const leveret_delivery* delivery) {
     return delivery->delivery.redelivered();
 }
 
+uint32_t leveret_delivery_attempts(const leveret_delivery* delivery) {
+    return delivery->delivery.attempts();
+}
+
 int64_t leveret_delivery_offset(const leveret_delivery* delivery) {
     const std::optional<std::uint64_t> offset = delivery->delivery.offset();
     return offset ? static_cast<int64_t>(*offset) : -1;
@@ -366,7 +339,13 @@ bool leveret_reject(leveret_delivery* delivery) {
 }
 
 bool leveret_requeue(leveret_delivery* delivery) {
-    return c::settle_and_free(delivery, &leveret::Delivery::requeue);
+    return c::settle_and_free(delivery, [](leveret::Delivery& one) { return one.requeue(); });
+}
+
+bool leveret_requeue_after(leveret_delivery* delivery, uint32_t delay_ms) {
+    return c::settle_and_free(delivery, [delay_ms](leveret::Delivery& one) {
+        return one.requeue(std::chrono::milliseconds(delay_ms));
+    });
 }
 
 void leveret_drop(leveret_delivery* delivery) { delete delivery; }

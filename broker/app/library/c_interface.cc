@@ -31,9 +31,18 @@ SettingTexts parse_settings(const char* settings) {
     return out;
 }
 
+/// Removes the key from `settings`, and returns its value, or false if it is absent.
+bool take_flag(SettingTexts& settings, const std::string& key) {
+    const auto found = settings.extract(key);
+    if (found.empty() || found.mapped() == "false") return false;
+    if (found.mapped() != "true") throw std::runtime_error(key + ": expected true or false");
+    return true;
+}
+
 leveret_broker* start_broker(const char* settings) {
     leveret::BrokerOptions options;
     options.settings = parse_settings(settings);
+    options.control_socket = take_flag(options.settings, "control_socket");
     return new leveret_broker(leveret::Broker::start(std::move(options)).value());
 }
 
@@ -63,14 +72,6 @@ void take_number(SettingTexts& settings, const std::string& key, std::int64_t ma
     const std::string expected = lvt::broker::parse_integer(found.mapped(), 1, max, number);
     if (!expected.empty()) throw std::runtime_error(key + ": expected " + expected);
     out = static_cast<Number>(number);
-}
-
-/// Removes the key from `settings`, and returns its value, or false if it is absent.
-bool take_flag(SettingTexts& settings, const std::string& key) {
-    const auto found = settings.extract(key);
-    if (found.empty() || found.mapped() == "false") return false;
-    if (found.mapped() != "true") throw std::runtime_error(key + ": expected true or false");
-    return true;
 }
 
 leveret_broker* start_test_broker(const char* settings) {

@@ -95,14 +95,14 @@ leveret::Message message_from_c(const leveret_message& message) {
     return out;
 }
 
-MessageView::MessageView(const leveret::Delivery& delivery)
-    : exchange_(delivery.exchange()),
-      routing_key_(delivery.routing_key()),
-      properties_(delivery.properties()) {
+MessageView::MessageView(
+    std::string_view exchange, std::string_view routing_key, std::string_view body,
+    leveret::Properties properties)
+    : exchange_(exchange), routing_key_(routing_key), properties_(std::move(properties)) {
     message_.exchange = exchange_.c_str();
     message_.routing_key = routing_key_.c_str();
-    message_.body = or_empty(delivery.body().data());
-    message_.size = delivery.body().size();
+    message_.body = or_empty(body.data());
+    message_.size = body.size();
     message_.transient = !properties_.persistent;
     if (!properties_.headers.empty()) message_.headers = show(properties_.headers);
     message_.content_type = properties_.content_type.c_str();

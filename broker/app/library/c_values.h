@@ -22,7 +22,14 @@ leveret::Message message_from_c(const leveret_message& message);
 class MessageView {
 public:
     /// The delivery must outlive the view.
-    explicit MessageView(const leveret::Delivery& delivery);
+    explicit MessageView(const leveret::Delivery& delivery)
+        : MessageView(
+              delivery.exchange(), delivery.routing_key(), delivery.body(), delivery.properties()) {
+    }
+    /// The body must outlive the view.
+    MessageView(
+        std::string_view exchange, std::string_view routing_key, std::string_view body,
+        leveret::Properties properties);
     MessageView(const MessageView&) = delete;
     MessageView& operator=(const MessageView&) = delete;
 

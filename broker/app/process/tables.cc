@@ -23,6 +23,14 @@ json::array key_table() {
     return rows;
 }
 
+json::array own_key_table() {
+    json::array rows;
+    for (const Feature* const feature : features())
+        for (const std::string_view key : feature->own_keys)
+            rows.push_back(json::object{{"key", key}, {"feature", feature->name}});
+    return rows;
+}
+
 json::array ignored_key_table() {
     json::array rows;
     for (const IdleKey& key : idle_keys())
@@ -134,6 +142,7 @@ json::array policy_key_table() {
 std::string tables_as_json() {
     return json::serialize(json::object{
         {"keys", key_table()},
+        {"feature_keys", own_key_table()},
         {"ignored_keys", ignored_key_table()},
         {"discovery_keys", discovery_key_table()},
         {"routes", route_table()},

@@ -1,6 +1,7 @@
 #include "broker/app/services/features.h"
 
 #include "broker/config/keys/key_rules.h"
+#include "broker/management/api/oauth_login.h"
 #include "broker/management/controllers/endpoints.h"
 #include "broker/node/application_options.h"
 
@@ -37,6 +38,14 @@ constexpr BuiltInPlugin kDiscoveryPlugins[] = {
     {"rabbitmq_peer_discovery_k8s", kDiscoveryCommon},
 };
 
+#ifndef LEVERET_WITHOUT_HTTP_API
+Result<void> add_web_page_warnings(Config& config) {
+    const OAuthLogin login = oauth_login_of(config.logins);
+    config.warnings.insert(config.warnings.end(), login.warnings.begin(), login.warnings.end());
+    return {};
+}
+#endif
+
 }  // namespace
 
 // Without a port, the HTTP API still serves the control socket and other members.
@@ -47,6 +56,7 @@ constinit const Feature kHttpApiFeature{
     .plugins = kHttpApiPlugins,
     .key_rules = management_key_rules,
 #ifndef LEVERET_WITHOUT_HTTP_API
+    .compile_config = add_web_page_warnings,
     .routes = all_endpoints,
     .make_service = make_management_server,
     .inner_lanes = 1,

@@ -14,10 +14,9 @@ namespace lvt::broker {
 
 namespace {
 
-ApiOptions api_options(const Config& config, const PasswordRule& passwords, LogSink& log) {
+ApiOptions api_options(const Config& config, const PasswordRule& passwords) {
     ApiOptions options;
     OAuthLogin oauth = oauth_login_of(config.logins);
-    for (const std::string& line : oauth.warnings) log.log(LogLevel::warning, "{}", line);
     options.oauth_login = std::move(oauth.json);
     options.oauth_sources = std::move(oauth.sources);
     options.node_name = config.node_name;
@@ -73,7 +72,8 @@ public:
     }
 
     void start() override {
-        if (!all().empty() || node_.control || node_.member) start_thread("http");
+        const bool has_socket = node_.control && node_.control->has_socket();
+        if (!all().empty() || has_socket || node_.member) start_thread("http");
     }
 
 private:
@@ -89,7 +89,7 @@ private:
         stop_check_ = std::make_unique<StopCheck>(
             *node.core, thread.loop(), node.members(), config.replicate);
         api_ = std::make_unique<ManagementApi>(
-            Api{api_options(config, node.passwords, node.log),
+            Api{api_options(config, node.passwords),
                 *node.core,
                 node.message_clock,
                 node.log,

@@ -112,7 +112,8 @@ struct TestBroker::Running {
         return json::parse(reply.json).as_object();
     }
     std::vector<Event> find_events(
-        const EventFilter& filter, std::size_t count, std::chrono::milliseconds timeout) const;
+        const EventFilter& filter, std::size_t count, std::chrono::milliseconds timeout,
+        bool expects_none = false) const;
 
     lvt::broker::OwningProcess owner;
     lvt::broker::HostLogSink log;
@@ -123,8 +124,10 @@ struct TestBroker::Running {
 
 /// The broker cannot run a predicate, so each round asks it for as many events as are still missing.
 std::vector<Event> TestBroker::Running::find_events(
-    const EventFilter& filter, std::size_t count, std::chrono::milliseconds timeout) const {
+    const EventFilter& filter, std::size_t count, std::chrono::milliseconds timeout,
+    bool expects_none) const {
     json::object request = common_filter(filter);
+    request["expects_none"] = expects_none;
     put_if_set(request, "kind", filter.kind);
     put_if_set(request, "reason", filter.reason);
     if (filter.headers) request["headers"] = json::parse(*filter.headers);
@@ -238,9 +241,13 @@ std::vector<Event> TestBroker::events(const EventFilter& filter) {
     return running_->find_events(filter, 0, {});
 }
 
+std::vector<Event> TestBroker::expect(const EventFilter& filter, unsigned count) {
+    return expect(filter, count, count == 0 ? std::chrono::milliseconds(0) : kTestTimeout);
+}
+
 std::vector<Event> TestBroker::expect(
     const EventFilter& filter, unsigned count, std::chrono::milliseconds timeout) {
-    std::vector<Event> found = running_->find_events(filter, count, timeout);
+    std::vector<Event> found = running_->find_events(filter, count, timeout, count == 0);
     if (count == 0 && !found.empty())
         throw std::runtime_error(fmt::format("expected no event, but {} match", found.size()));
     return found;
@@ -336,7 +343,7 @@ TestBroker::Node TestBroker::leader_of(std::string_view queue, std::chrono::mill
 }
 
 void TestBroker::heal() { running_->ask("POST", "/test/heal"); }
-void TestBroker::reset() { running_->ask("POST", "/test/reset"); }
+void TestBroker::reset() { running_->ask("POST", "/test/reset", {{"verify", true}}); }
 std::string TestBroker::report() { return text_at(running_->ask("GET", "/test/report"), "text"); }
 
 }  // namespace leveret

@@ -93,13 +93,6 @@ std::optional<std::uint64_t> number_in_path(std::string_view text) {
     return number;
 }
 
-testkit::Answer verdict_on(const testkit::Answer& faults) {
-    std::string reason;
-    for (const json::value& rule : faults.body.at("unfired").as_array())
-        reason.append(reason.empty() ? "" : "; ").append(rule.at("problem").as_string());
-    return reason.empty() ? testkit::Answer{} : testkit::Answer::failure(409, "unfired", reason);
-}
-
 json::object describe_node(const TestNodes& nodes, unsigned index) {
     const TestNodeStatus status = nodes.status(index);
     json::object out{
@@ -195,15 +188,16 @@ http::Response TestDispatcher::dispatch(const http::Request& request) {
         case TestRoute::leader:
             return response_of(find_leader(body));
         case TestRoute::report:
+            static_cast<void>(verify(0));
             return response_of(report(body));
+        case TestRoute::reset:
+            return response_of(reset(body));
         case TestRoute::verify:
         case TestRoute::heal:
-        case TestRoute::reset:
             break;
     }
     if (const auto error = testkit::Request(body).finish()) return response_of(*error);
-    if (row->route == TestRoute::verify) return response_of(verdict_on(kit_.faults()));
-    if (row->route == TestRoute::reset) return response_of(reset());
+    if (row->route == TestRoute::verify) return response_of(verify(0));
     const Result<void> healed = nodes_.heal();
     return response_of(healed.has_error() ? unavailable(healed.error()) : testkit::Answer{});
 }
@@ -263,10 +257,28 @@ testkit::Answer TestDispatcher::report(const json::object& body) {
     return answer;
 }
 
-testkit::Answer TestDispatcher::reset() {
+testkit::Answer TestDispatcher::verify(std::uint64_t after) {
+    const testkit::Answer faults = kit_.faults();
+    std::string reason;
+    for (const json::value& rule : faults.body.at("unfired").as_array()) {
+        const auto id = rule.at("id").to_number<std::uint64_t>();
+        if (id <= after) continue;
+        reason.append(reason.empty() ? "" : "; ").append(rule.at("problem").as_string());
+        last_judged_rule_ = std::max(last_judged_rule_.load(), id);
+    }
+    return reason.empty() ? testkit::Answer{} : testkit::Answer::failure(409, "unfired", reason);
+}
+
+testkit::Answer TestDispatcher::reset(const json::object& body) {
+    testkit::Request request(body);
+    const bool verifies = request.flag("verify").value_or(false);
+    if (auto error = request.finish()) return std::move(*error);
+    // A rule that has failed one test already must not fail the next.
+    const testkit::Answer verdict = verifies ? verify(last_judged_rule_) : testkit::Answer{};
     if (const Result<void> restored = nodes_.restore(); restored.has_error())
         return unavailable(restored.error());
-    return kit_.reset();
+    const testkit::Answer answer = kit_.reset();
+    return answer.is_ok() && !verdict.is_ok() ? verdict : answer;
 }
 
 }  // namespace lvt::broker

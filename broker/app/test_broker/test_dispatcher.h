@@ -8,6 +8,7 @@
 
 #include <boost/json/object.hpp>
 
+#include <atomic>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -34,12 +35,16 @@ private:
     http::Response dispatch(const http::Request& request);
     testkit::Answer change_node(const std::string& index, const boost::json::object& body);
     testkit::Answer find_leader(const boost::json::object& body);
-    testkit::Answer reset();
+    /// Fails if a rule whose ID is above `after` has not fired as often as it asks for.
+    testkit::Answer verify(std::uint64_t after);
+    testkit::Answer reset(const boost::json::object& body);
     testkit::Answer report(const boost::json::object& body);
 
     testkit::Kit& kit_;
     TestNodes& nodes_;
     const boost::json::object facts_;
+    /// A verdict or a report has covered the rules up to this ID.
+    std::atomic<std::uint64_t> last_judged_rule_ = 0;
 };
 
 }  // namespace lvt::broker

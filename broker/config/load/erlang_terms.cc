@@ -131,7 +131,13 @@ private:
 
     /// Translates the terms of login backends that are neither scalars nor lists of scalars.
     bool take_login_term(const std::string& key, const ErlangTerm& value) {
-        if (key.starts_with("auth_ldap.queries.")) return add(key, erlang_text(value)), true;
+        // The backend must also see a query whose name is misspelt.
+        const bool is_like_query = value.kind == Kind::tuple && !value.items.empty() &&
+                                   value.items[0].kind == Kind::atom &&
+                                   value.items[0].text != "encrypted" && !key.ends_with("_bind") &&
+                                   key.find("ssl_options") == std::string::npos;
+        if (key.starts_with("auth_ldap.") && (is_like_query || key.find("quer") != key.npos))
+            return add(key, erlang_text(value)), true;
         const bool is_bind = key == "auth_ldap.dn_lookup_bind" || key == "auth_ldap.other_bind";
         if (!is_bind && key != "auth_cache.cached_backend") return false;
         if (value.kind != Kind::tuple || value.items.size() != 2) return false;

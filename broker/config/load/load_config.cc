@@ -10,6 +10,8 @@
 #include "broker/config/load/file_settings.h"
 #include "broker/config/load/implied_settings.h"
 #include "broker/config/load/login_chains.h"
+#include "broker/config/load/optional_file.h"
+#include "broker/config/load/overrides.h"
 #include "broker/config/load/protocol_ports.h"
 #include "cluster/discovery/node_name.h"
 #include "cluster/discovery/settings.h"
@@ -25,7 +27,8 @@ namespace {
 
 class Loader {
 public:
-    explicit Loader(const ConfigSources& sources) : sources_(sources) {}
+    Loader(const ConfigSources& sources, LeftOutFile left_out)
+        : sources_(sources), left_out_(std::move(left_out)) {}
 
     Result<Config> load() {
         config().warnings = sources_.warnings;
@@ -35,6 +38,7 @@ public:
         if (files.has_error()) return std::move(files).error();
         config().files = std::move(files->files);
         append(config().warnings, std::move(files->warnings));
+        drop_unsafe_settings(sources_.optional_file, files->assignments, config().warnings);
         append(given_, std::move(files->assignments));
         Result<EnvironmentSettings> environment =
             read_environment(sources_.environment, sources_.machine.host_name);
@@ -44,8 +48,9 @@ public:
         append(given_, std::move(environment->assignments));
         for (const auto& [key, value] : sources_.set)
             given_.push_back({key, value, "--set", Level::set});
+        drop_replaced_lists(given_, config().warnings);
         LVT_TRY(assign_all());
-        report_overrides();
+        report_overrides(given_, config().warnings);
         stay_with_earlier_data();
         if (environment->encrypts_links.empty()) LVT_TRY(imply_cluster_listener());
         const auto links = links_listener(draft_, settings_, environment->encrypts_links);
@@ -53,11 +58,16 @@ public:
         if (*links) LVT_TRY(assign(**links));
         LVT_TRY(advertise());
         LVT_TRY(resolve_login_chains(draft_, settings_));
+        for (const std::string& backend : left_out_.backends)
+            if (config().logins.uses(backend)) config().logins.lost_rules = left_out_.why;
         finish_passwords(draft_, settings_);
         report_later_parts();
         LVT_TRY(finish_security());
         finish();
         LVT_TRY(check_features(config()));
+        for (const Feature* const one : features())
+            if (one->compile_config && sources_.compiles_features)
+                LVT_TRY(one->compile_config(config()));
         return std::move(draft_.config);
     }
 
@@ -85,23 +95,6 @@ private:
         add("log.console.stdio", "stderr");
         if (!sources_.ephemeral) add("data_dir", default_data_dir(sources_.environment).string());
         return out;
-    }
-
-    /// A variable that an image or a shell has set wins against a file, where nobody would look for it.
-    void report_overrides() {
-        std::map<std::string, const Assignment*> in_files;
-        for (const Assignment& one : given_) {
-            const std::string key = canonical_key(one.key);
-            if (one.level == Level::file || one.level == Level::terms) in_files[key] = &one;
-            if (one.level != Level::environment) continue;
-            const auto found = in_files.find(key);
-            if (found == in_files.end() || found->second->value == one.value) continue;
-            warn(fmt::format(
-                "{}: {} has no effect: {} overrides it",
-                found->second->source,
-                found->second->key,
-                one.source));
-        }
     }
 
     /// How values are decrypted comes first, wherever it stands.
@@ -477,6 +470,7 @@ private:
     }
 
     const ConfigSources& sources_;
+    const LeftOutFile left_out_;
     Draft draft_;
     bool old_listener_tls_ = false;
     std::vector<Assignment> given_;
@@ -489,6 +483,10 @@ private:
 
 }  // namespace
 
-Result<Config> load_config(const ConfigSources& sources) { return Loader{sources}.load(); }
+Result<Config> load_config(const ConfigSources& sources) {
+    return load_with_optional_file(sources, [](const ConfigSources& used, LeftOutFile left_out) {
+        return Loader{used, std::move(left_out)}.load();
+    });
+}
 
 }  // namespace lvt::broker

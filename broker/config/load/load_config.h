@@ -16,9 +16,11 @@ namespace lvt::broker {
 
 /// Returns this process's environment, machine and files. The files are the first of:
 /// - `file`, which comes from --config;
-/// - those named by RABBITMQ_CONFIG_FILE, RABBITMQ_CONFIG_FILES and RABBITMQ_ADVANCED_CONFIG_FILE,
-///   which have RabbitMQ's defaults in the image (image.h);
+/// - those named by RABBITMQ_CONFIG_FILE and RABBITMQ_CONFIG_FILES, which have RabbitMQ's defaults
+///   in the image (image.h);
 /// - /etc/leveret/leveret.conf and /etc/leveret/conf.d/*.conf, if they exist.
+/// Besides, advanced.config is read: the one that RABBITMQ_ADVANCED_CONFIG_FILE names, or else the
+/// image's, or else the one beside the main file.
 [[nodiscard]] ConfigSources process_sources(const std::optional<std::filesystem::path>& file);
 /// Works like process_sources(), with another environment and below another root.
 [[nodiscard]] ConfigSources find_sources(

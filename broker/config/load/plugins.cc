@@ -5,6 +5,7 @@
 #include "broker/config/syntax/erlang_parser.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cerrno>

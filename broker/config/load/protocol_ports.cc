@@ -72,7 +72,8 @@ void finish_protocols(Draft& draft, const PluginNames& plugins, bool ephemeral) 
     Config& config = draft.config;
     std::vector<std::string> held_back;
     std::vector<std::string> remedies;
-    for (const Feature* const feature : features()) {
+    // The warnings name STOMP before MQTT, which is the reverse of the order in which they start.
+    for (const Feature* const feature : std::vector(features().rbegin(), features().rend())) {
         if (!feature->protocol) continue;
         const Feature& protocol = *feature;
         const std::string name(protocol.name);

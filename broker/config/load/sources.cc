@@ -14,6 +14,8 @@ namespace fs = std::filesystem;
 
 constexpr const char* kDefaultFile = "etc/leveret/leveret.conf";
 constexpr const char* kDefaultDirectory = "etc/leveret/conf.d";
+constexpr const char* kAdvancedFile = "advanced.config";
+constexpr const char* kAdvancedVariable = "RABBITMQ_ADVANCED_CONFIG_FILE";
 
 const std::string* find_source(const std::map<std::string, std::string>& map, const char* name) {
     const auto found = map.find(name);
@@ -75,11 +77,24 @@ void add_advanced(const char* variable, const fs::path& name, ConfigSources& sou
             return one.extension() == ".config";
         });
     if (terms == sources.files.end()) return add_named(variable, path, sources);
-    if (is_file(path))
+    std::error_code error;
+    if (is_file(path) && !fs::equivalent(path, *terms, error))
         sources.warnings.push_back(fmt::format(
             "{0} has no effect: RabbitMQ does not read it beside {1}",
             path.string(),
             terms->string()));
+}
+
+/// Adds advanced.config as ConfigSources::optional_file.
+void add_optional_advanced(const char* variable, const fs::path& name, ConfigSources& sources) {
+    const std::size_t before = sources.files.size();
+    add_advanced(variable, name, sources);
+    if (sources.files.size() > before) sources.optional_file = sources.files.back();
+}
+
+void add_advanced_beside(const fs::path& main, ConfigSources& sources) {
+    const fs::path path = main.parent_path() / kAdvancedFile;
+    if (is_file(path)) add_optional_advanced(nullptr, path, sources);
 }
 
 /// RABBITMQ_CONFIG_FILES is a directory or a pattern like /etc/rabbitmq/conf.d/*.conf.
@@ -126,8 +141,16 @@ ConfigSources find_sources(
             long_names && *long_names == "true" ? *host : host->substr(0, host->find('.'));
     }
     if (in_image) image.add_to(sources);
+    const std::string* const advanced = find_source(sources.environment, kAdvancedVariable);
+    const fs::path advanced_of_image = image.config_directory() / kAdvancedFile;
+    const bool has_advanced = advanced || (in_image && is_file(advanced_of_image));
     if (file) {
         sources.files.push_back(*file);
+        if (has_advanced)
+            add_optional_advanced(
+                kAdvancedVariable, advanced ? fs::path{*advanced} : advanced_of_image, sources);
+        else
+            add_advanced_beside(*file, sources);
         return sources;
     }
     // A variable's value, or its default in the image, which need not exist.
@@ -146,12 +169,18 @@ ConfigSources find_sources(
             [](const char* variable, const fs::path& name, ConfigSources& to) {
                 add_named(variable, without_pattern(name.string()), to);
             });
-    add("RABBITMQ_ADVANCED_CONFIG_FILE", "advanced.config", add_advanced);
-    if (main || more) return sources;
+    add(kAdvancedVariable, kAdvancedFile, add_advanced);
+    if (main || more) {
+        const std::string* const named = find_source(sources.environment, "RABBITMQ_CONFIG_FILE");
+        if (named && !has_advanced && !sources.files.empty())
+            add_advanced_beside(fs::path{sources.files.front()}, sources);
+        return sources;
+    }
     std::error_code error;
     const fs::path own = root / kDefaultFile;
     if (fs::exists(own, error) || error) sources.files.push_back(own);
     add_directory(root / kDefaultDirectory, sources.files);
+    if (!has_advanced) add_advanced_beside(own, sources);
     return sources;
 }
 

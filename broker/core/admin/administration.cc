@@ -10,6 +10,7 @@
 #include "broker/core/definitions/new_features.h"
 #include "broker/core/definitions/vhost_protection.h"
 #include "broker/core/delivery/dispatcher.h"
+#include "broker/core/queue/key_table.h"
 #include "broker/core/replication/shard_placement.h"
 #include "broker/core/replication/shards.h"
 #include "broker/core/topology/configured_rules.h"
@@ -248,7 +249,8 @@ void Administration::administer(AdminId id, RemoveQueue& request) {
     const Queue* const queue = entry->here.get();
     if (!queue && (request.if_empty || request.if_unused)) return answer(id, elsewhere(*entry));
     const std::uint64_t ready = queue ? queue->order.ready() : 0;
-    if (request.if_empty && ready > 0)
+    const bool has_entries = queue && queue->table && !queue->table->entries().empty();
+    if (request.if_empty && (ready > 0 || has_entries))
         return answer(id, {AdminOutcome::not_empty, request.queue, 0});
     if (request.if_unused && !queue->consumers.empty())
         return answer(id, {AdminOutcome::in_use, request.queue, 0});

@@ -136,10 +136,9 @@ void MoveJob::move(Queue& queue, const QueuedMessage& entry, Take&& take) {
                    ? as_before_death(core_.pool, *message)
                    : copy_of(core_.pool, *message);
         copy.mutable_get()->set_provenance(Provenance::moved);
-        if (old_leader_may_drop(core_.topology, *to, *copy))
+        if (old_leader_may_drop(core_, *to, *copy))
             return leave(fmt::format(
-                "the leader of queue '{}' may drop some as duplicates until all nodes run version "
-                "0.5.0",
+                "the leader of queue '{}' may drop some as duplicates until it runs version 0.5.0",
                 to->name));
     }
     const std::optional<QueuedMessage> taken = take();

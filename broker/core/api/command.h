@@ -85,6 +85,9 @@ struct LoginRequest {
     std::optional<Principal> principal = std::nullopt;
     /// The session is open, and `password` is the new secret of connection.update-secret.
     bool is_renewal = false;
+    /// See LoginAttempt.
+    Bytes client_id = {};
+    Bytes vhost = {};
 };
 
 /// Answer: LoginDecided. While the Authenticator is asked, only CloseSession has an effect.

@@ -85,6 +85,8 @@ struct LoginDecided {
     bool impersonator = false;
     /// See Principal::is_renewable.
     bool is_renewable = false;
+    /// See LoginResult::is_unavailable.
+    bool is_unavailable = false;
     /// For the log only, where refused.
     Boxed<Bytes> reason = {};
     /// Unless it is empty, this name replaces the one that the client gave.

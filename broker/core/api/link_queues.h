@@ -19,15 +19,20 @@ inline bool has_purpose(const amqp::Table& queue_arguments, ByteView purpose) {
     return found && found->string() == purpose;
 }
 
-/// The queue that a shovel declares for its src-exchange has this argument.
+/// The queue that a shovel declares for its src-exchange has this argument, and so has the exchange
+/// that points at that queue.
 inline constexpr ShortView kShovelNameArgument = "x-shovel-name";
-/// The name of such a queue starts with this, unless the source has chosen it.
-inline constexpr ByteView kShovelQueuePrefix = "shovel.";
+inline constexpr ByteView kShovelQueuePrefix = "amq.gen-";
+inline constexpr ByteView kShovelPointerPrefix = "shovel.";
 
 /// Such a queue is no definition: its shovel declares it, and no other client reads it.
 inline bool is_shovel_queue(ByteView name, const amqp::Table& arguments) {
-    return (name.starts_with(kShovelQueuePrefix) || name.starts_with("amq.gen-")) &&
-           arguments.find(kShovelNameArgument);
+    return name.starts_with(kShovelQueuePrefix) && arguments.find(kShovelNameArgument);
+}
+
+/// Such an exchange is no definition either, because it ends with its queue.
+inline bool is_shovel_pointer(ByteView name, const amqp::Table& arguments) {
+    return name.starts_with(kShovelPointerPrefix) && arguments.find(kShovelNameArgument);
 }
 
 }  // namespace lvt::broker

@@ -88,6 +88,8 @@ struct CoreContext {
     /// It must outlive the queues.
     IdAccounts ids{key_bytes};
     FreedIds freed_ids;
+    /// These are the values of FeatureLevel that the nodes with a stream have stated.
+    std::map<cluster::NodeId, unsigned> peer_levels;
     /// These are hashes of the warnings about ignored arguments that have been logged.
     std::set<std::size_t> logged_warnings;
     StorageFindings findings;

@@ -28,6 +28,22 @@ bool has_consumers(const SessionState& session) {
     });
 }
 
+/// Sums the messages of each consumer that holds only a few, and otherwise its oldest one.
+std::uint64_t bytes_in_work(const SessionState& session) {
+    std::uint64_t bytes = 0;
+    const auto add = [&bytes](const Unacked& one) {
+        if (one.entry.message) bytes += one.entry.message->charge();
+    };
+    for (const auto& [id, channel] : session.channels) {
+        for (const auto& consumer : channel->consumers) {
+            if (!consumer) continue;
+            const UnackedList& held = consumer->unacked;
+            held.count() <= kUnackedFree ? held.for_each(add) : add(*held.oldest());
+        }
+    }
+    return bytes;
+}
+
 bool is_blocked(const ChannelState& channel) { return channel.parked == ParkReason::alarm; }
 
 /// Only its publishes let a link free the memory that has caused the alarm.
@@ -96,9 +112,14 @@ void FlowControl::refresh() {
 /// A connection that consumes about as much as it publishes adds no memory, so it is not blocked.
 bool FlowControl::is_spared(SessionState& session, const Message& message) const {
     if (is_spared_link(core_.alarm, session)) return true;
-    if (!core_.alarm.spares_small || core_.alarm.disk) return false;
+    // While deliveries use up their share of the memory, only their workers can end the alarm.
+    const bool spares_small = core_.alarm.spares_small;
+    if (core_.alarm.disk || (!spares_small && core_.all_unacked.available())) return false;
     session.spared_bytes += message.charge();
-    return session.spared_bytes <= kSparedBytes;
+    if (spares_small && session.spared_bytes <= kSparedBytes) return true;
+    // A worker acknowledges its job only after it has published the result.
+    const std::uint64_t held = bytes_in_work(session);
+    return held > 0 && session.spared_bytes <= kSparedBytes + held;
 }
 
 void FlowControl::hold_back(SessionState& session, const Message& message) {

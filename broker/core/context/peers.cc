@@ -71,6 +71,7 @@ RemoteNode& Peers::begin_stream(cluster::NodeId id, ByteView name) {
     ++peer.stream;
     tell(peer, PeerHello{core_.node.id, core_.node.starts});
     send_aside(peer, core_.pool, kItemsKnown, std::to_string(std::variant_size_v<PeerItem>));
+    send_aside(peer, core_.pool, kLevelKnown, std::to_string(static_cast<int>(kFeatureLevel)));
     send_applied_index(peer);
     return peer;
 }
@@ -79,6 +80,7 @@ void Peers::end_stream(RemoteNode& peer) {
     if (!std::exchange(peer.up, false)) return;
     peer.greeted = false;
     peer.items_known = kFirstItems;
+    core_.peer_levels.erase(peer.id);
     peer.out.clear();
     peer.batches_sent = peer.batches_received = 0;
     peer.sent_needed_index = peer.needed_index = peer.overdue_index = 0;
@@ -166,6 +168,8 @@ Result<void> Peers::handle_item(RemoteNode& peer, PeerItem& item) {
     }
     if (const auto* const aside = std::get_if<PeerDirectReply>(&item)) {
         if (aside->name == kItemsKnown) return read_number(aside->vhost, peer.items_known);
+        if (aside->name == kLevelKnown)
+            return read_number(aside->vhost, core_.peer_levels[peer.id]);
         if (aside->name == kApplied) return read_number(aside->vhost, peer.applied_index.emplace());
         if (aside->name == kLimitCounts) return read_limit_counts(aside->vhost, peer.limit_counts);
     }

@@ -73,6 +73,10 @@ bool has_topic_right(
     if (found == by_vhost->second.end()) return true;
     const TopicPermissions& permissions = found->second;
     const PermissionPattern& pattern = right == Right::write ? permissions.write : permissions.read;
+    // Only a binding key has wildcards, so such a client may still publish to its own topics.
+    if (right == Right::read && has_wildcard_word(client_id) &&
+        pattern.source().find("{client_id}") != Bytes::npos)
+        return false;
     return client_id.empty() ? pattern.matches(key) : matches_for_client(pattern, client_id, key);
 }
 
@@ -107,8 +111,9 @@ Done check_vhost_right(const Topology& topology, const SessionState& session, co
         answer = decide_access(session, {.vhost = vhost, .ip = std::move(ip)});
     }
     if (answer.allowed) return {};
+    // After the failure of a backend, the client is to connect again.
     return AmqpError{
-        ReplyCode::not_allowed,
+        answer.error.empty() ? ReplyCode::not_allowed : ReplyCode::connection_forced,
         fmt::format(
             "access to vhost '{}' refused for user '{}'{}",
             vhost,

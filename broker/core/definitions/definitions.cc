@@ -109,7 +109,8 @@ void Definitions::carry_out(DeleteUser& command) {
     change(command, true);
     for (auto& lane : sessions_.all()) {
         for (auto& one : lane) {
-            if (!one || one->user != command.name) continue;
+            // The client's own node decides, because only it knows which backend has admitted it.
+            if (!one || one->user != command.name || sessions_.is_forwarded(*one)) continue;
             // An external user needs the record only if its decider reads the permissions there.
             std::optional<AccessAnswer> opens;
             if (one->decider && one->vhost)

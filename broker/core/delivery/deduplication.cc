@@ -114,26 +114,25 @@ bool caches_ids(const QueueSettings& settings) {
     return cache_size_of(settings) > 0 || settings.cache_ttl_ms.value_or(0) > 0;
 }
 
-bool old_leader_may_drop(
-    const Topology& topology, const QueueEntry& queue, const Message& message) {
+bool old_leader_may_drop(const CoreContext& core, const QueueEntry& queue, const Message& message) {
+    const Topology& topology = core.topology;
     const bool must_pass =
         message.provenance() == Provenance::moved ||
         (message.provenance() == Provenance::successor && !caches_ids(queue.settings));
     if (!must_pass || queue.here || topology.feature_level() != FeatureLevel::v0_4) return false;
+    if (const auto level = core.peer_levels.find(queue.server);
+        level != core.peer_levels.end() &&
+        level->second >= static_cast<unsigned>(FeatureLevel::v0_5))
+        return false;
     MessageIds ids(message);
-    const std::optional<DeduplicationKey> key = ids.key_in(queue.settings);
-    if (!key || ids.is_dead_letter()) return false;
-    const bool has_replica = queue.shard && queue.shard->has(topology.node());
-    // A successor's ID may be too recent for the replica.
-    if (!has_replica || message.provenance() == Provenance::successor) return true;
-    return queue.record() && queue.record()->deduplication().filter_ids().find(*key);
+    return ids.key_in(queue.settings) && !ids.is_dead_letter();
 }
 
 bool old_leader_may_drop(
-    const Topology& topology, std::span<const storage::QueueUid> queues, const Message& message) {
+    const CoreContext& core, std::span<const storage::QueueUid> queues, const Message& message) {
     return std::ranges::any_of(queues, [&](storage::QueueUid uid) {
-        const QueueEntry* const queue = topology.find_entry(uid);
-        return queue && old_leader_may_drop(topology, *queue, message);
+        const QueueEntry* const queue = core.topology.find_entry(uid);
+        return queue && old_leader_may_drop(core, *queue, message);
     });
 }
 

@@ -24,12 +24,11 @@ struct Screening {
 /// Returns true if the IDs of such a queue outlast their messages.
 bool caches_ids(const QueueSettings& settings);
 
-/// Returns true if the message must pass the filter, but the queue's leader may be a node of
-/// version 0.4.0, which ignores the Provenance. The sender must keep its original then. A moved
-/// message whose ID this node's replica lacks is sent, so that a rolling upgrade stops no shovel.
-bool old_leader_may_drop(const Topology& topology, const QueueEntry& queue, const Message& message);
+/// Returns true if the message must pass the filter, but the queue's leader runs version 0.4.0,
+/// which ignores the Provenance. The sender must keep its original then.
+bool old_leader_may_drop(const CoreContext& core, const QueueEntry& queue, const Message& message);
 bool old_leader_may_drop(
-    const Topology& topology, std::span<const storage::QueueUid> queues, const Message& message);
+    const CoreContext& core, std::span<const storage::QueueUid> queues, const Message& message);
 
 /// Returns the memory of the tables and IDs that this node leads and cannot evict. Only this memory
 /// causes refusals: caches give way, and the IDs of a replica are limited by its leader.

@@ -60,15 +60,18 @@ bool keeps_too_many(const Queue& queue) {
 }  // namespace
 
 void QueueLimits::apply_settings(QueueEntry& entry, const QueueEntry* like) {
+    // A session's messages stay until its client acknowledges them, however often that reconnects.
+    const bool is_of_session = entry.name.starts_with(kSessionQueuePrefix);
     const bool is_like = like && like->arguments == entry.arguments &&
-                         like->policy == entry.policy && like->is_stream == entry.is_stream;
+                         like->policy == entry.policy && like->is_stream == entry.is_stream &&
+                         like->name.starts_with(kSessionQueuePrefix) == is_of_session;
     entry.settings = is_like ? like->settings
                              : make_queue_settings(entry.arguments, entry.policy, entry.is_stream);
     if (core_.observer) core_.observer->on_settings(entry);
     QueueSettings& settings = entry.settings;
     const Compatibility& compatibility = core_.options.compatibility;
     const bool is_quorum = settings.type == QueueType::quorum;
-    if (is_quorum && !settings.delivery_limit && !settings.lifts_delivery_limit &&
+    if (is_quorum && !is_of_session && !settings.delivery_limit && !settings.lifts_delivery_limit &&
         compatibility.default_delivery_limit >= 0)
         settings.delivery_limit = compatibility.default_delivery_limit;
     settings.default_consumer_timeout_ms =

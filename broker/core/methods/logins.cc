@@ -16,6 +16,8 @@ void Logins::perform(LaneIndex lane, Login& command) {
     LoginAttempt attempt{
         request.user, std::move(request.password), request.loopback, request.by_certificate};
     attempt.is_token = request.is_renewal;
+    attempt.client_id = std::move(request.client_id);
+    attempt.vhost = std::move(request.vhost);
     core_.output.logins.push_back({lane, id, std::move(attempt)});
     pending_.emplace(std::tuple(lane, id.slot, id.epoch), std::move(command.request));
 }
@@ -42,6 +44,7 @@ void Logins::renew(LaneIndex lane, SessionId id, LoginResult result) {
         decided.impersonator = core_.topology.rights_of(*session).has_tag(kImpersonatorTag);
         enforce_new_rights(core_, sessions_, *session);
     } else {
+        decided.is_unavailable = result.is_unavailable;
         session->closing = true;
     }
     core_.effects(lane).push_back(std::move(decided));
@@ -76,6 +79,7 @@ void Logins::decide(LaneIndex lane, SessionId id, LoginRequest& request, LoginRe
             (request.owner || core_.topology.rights_of(session).has_tag(kImpersonatorTag));
     } else {
         *decided.reason = result.refusal.empty() ? "invalid credentials" : result.refusal;
+        decided.is_unavailable = result.is_unavailable;
     }
     if (!request.internal)
         ++(decided.accepted ? core_.stats.auth_attempts_succeeded

@@ -13,6 +13,7 @@
 #include "broker/core/delivery/queue_limits.h"
 #include "broker/core/message/reply_to.h"
 #include "broker/core/methods/event_access.h"
+#include "broker/core/queue/key_table.h"
 #include "broker/core/remote/remote_queues.h"
 #include "broker/core/replication/shard_placement.h"
 #include "broker/core/topology/argument_check.h"
@@ -284,6 +285,9 @@ Done QueueMethods::answer(ChannelState& channel, const amqp::QueueDeclare& metho
 Done QueueMethods::run(ChannelState& channel, const amqp::QueuePurge& method) {
     const auto found = find_readable(channel, method.queue);
     if (found.has_error()) return found.error();
+    // A table holds the state of other clients, such as their sessions.
+    if (const Bytes& name = (*found)->name; is_table_name(name))
+        LVT_TRY(check_right(core_.topology, *channel.session, Right::configure, "queue", name));
     if ((*found)->is_stream) return not_for_streams("queue.purge", **found);
     if (!(*found)->here) return remote_.purge(channel, **found, method.no_wait);
     if (wait_for_consumers(sessions_, channel, **found, method, core_.now.monotonic)) return {};
@@ -303,9 +307,11 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
     if (name.has_error()) return name.error();
     SessionState& session = *channel.session;
     const Bytes stripped = without_line_ends(*name);
-    Done permission = check_right(core_.topology, session, Right::configure, "queue", stripped);
-    if (permission.has_error()) return permission;
     QueueEntry* const entry = session.vhost->find_queue(stripped);
+    // A session that stores state deletes its leftovers at each start. There are seldom any, and
+    // each check may cost a request to a login backend.
+    if (entry || method.if_empty || !session.traits.stores_state)
+        LVT_TRY(check_right(core_.topology, session, Right::configure, "queue", stripped));
     if (!entry) {
         sessions_.reply_unchanged(channel, true, method.no_wait, amqp::QueueDeleteOk{0});
         return {};
@@ -333,7 +339,8 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
     // As in RabbitMQ, a stream ignores both conditions and reports no messages.
     const std::uint64_t ready = queue.stream ? 0 : queue.order.ready();
     if (method.if_unused && !queue.stream && !queue.consumers.empty()) return refuse("in use");
-    if (method.if_empty && ready > 0) return refuse("not empty");
+    if (method.if_empty && (ready > 0 || (queue.table && !queue.table->entries().empty())))
+        return refuse("not empty");
     // A large number of bindings is removed over several turns first, so that no client sees a
     // half-deleted queue.
     if (!core_.clustered() && !sessions_.is_draining() &&

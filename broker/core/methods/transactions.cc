@@ -1,13 +1,18 @@
 #include "broker/core/methods/transactions.h"
 
+#include "broker/core/api/in_process.h"
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
+#include "broker/core/delivery/enqueuer.h"
 #include "broker/core/delivery/successors.h"
+#include "broker/core/message/message_copy.h"
+#include "broker/core/message/reply_to.h"
 #include "broker/core/methods/acks.h"
 #include "broker/core/remote/ack_barriers.h"
 #include "broker/core/remote/leader_wait.h"
 
 #include <algorithm>
+#include <map>
 
 namespace lvt::broker {
 
@@ -24,7 +29,137 @@ void announce(const ChannelState& channel) {
     }
 }
 
+/// Finds the queues that get the publish now. Returns false if one that it needs has been deleted.
+bool route_at_commit(
+    CoreContext& core, VirtualHost& vhost, const TransactedPublish& transacted, Route& route) {
+    const Message& message = *transacted.publish.message;
+    route.clear();
+    Exchange* const exchange = vhost.find_exchange(message.exchange());
+    route.stats = exchange ? &exchange->stats : nullptr;
+    for (const Bytes& name : transacted.queues) {
+        if (QueueEntry* const queue = vhost.find_queue(name)) route.add(*queue);
+    }
+    for (const storage::QueueUid uid : transacted.delay_queues) {
+        if (QueueEntry* const queue = core.topology.find_entry(uid)) route.add(*queue);
+    }
+    bool is_complete = true;
+    for (const storage::QueueUid uid : transacted.pinned) {
+        QueueEntry* const queue = core.topology.find_entry(uid);
+        if (queue) route.add(*queue);
+        is_complete &= queue != nullptr;
+    }
+    if (message.exchange().empty() && !core.options.compatibility.pins_transaction_routes) {
+        const auto& more_keys = transacted.publish.more_keys;
+        if (more_keys)
+            vhost.route(nullptr, message, route, *more_keys);
+        else
+            vhost.route(nullptr, message, route);
+    }
+    return is_complete;
+}
+
+bool is_in_process(const ChannelState& channel) {
+    return channel.session->local == kInProcessAddress;
+}
+
+/// Sums up what a transaction adds to one queue.
+struct Addition {
+    std::uint64_t messages = 0;
+    std::uint64_t body_bytes = 0;
+
+    bool overflows(const Queue& queue) const {
+        const QueueSettings& limits = queue.entry.settings;
+        return (limits.max_length && queue.order.surely_ready() + messages > *limits.max_length) ||
+               (limits.max_length_bytes &&
+                queue.order.surely_ready_body_bytes() + body_bytes > *limits.max_length_bytes);
+    }
+    /// Returns true if the queue's consumers may take enough of it to make it fit. Otherwise the
+    /// queue exceeds its limit for a while.
+    bool may_pass_through(Queue& queue) const {
+        return messages > 1 && queue.order.ready() == 0 && queue.consumers.has_taker();
+    }
+};
+
+/// Lets the queues of a route accept a message beyond their limits, while it exists.
+class LiftedLimits {
+public:
+    LiftedLimits(const Route& route, bool lifts) {
+        for (Queue* const queue : route.queues)
+            if (lifts && std::exchange(queue->refuses_when_full, false)) lifted_.push_back(queue);
+    }
+    ~LiftedLimits() {
+        for (Queue* const queue : lifted_) queue->refuses_when_full = true;
+    }
+    LiftedLimits(const LiftedLimits&) = delete;
+    LiftedLimits& operator=(const LiftedLimits&) = delete;
+
+private:
+    std::vector<Queue*> lifted_;
+};
+
 }  // namespace
+
+Transactions::Forecast Transactions::forecast(ChannelState& channel) {
+    // This is the second half of commit_publishes_first(). A close does not wait for the answers.
+    const RemoteWaitPtr& answers = channel.transaction.answers;
+    if (answers && (answers->refused || answers->then)) return Forecast::refused;
+    SessionState& session = *channel.session;
+    const bool needs_routes = session.client_properties.find(kUnroutableFailsCommit).has_value();
+    Forecast result = Forecast::accepted;
+    std::map<const Queue*, Addition> additions;
+    Route route;
+    for (const TransactedPublish& transacted : channel.transaction.publishes) {
+        const MessagePtr& message = transacted.publish.message;
+        if (!route_at_commit(core_, *session.vhost, transacted, route)) return Forecast::refused;
+        if (needs_routes && route.empty() && transacted.publish.mandatory &&
+            !ByteView(message->routing_key()).starts_with(kReplyToPrefix)) {
+            core_.effects(session.lane)
+                .push_back(ReturnMessage{
+                    session.id,
+                    channel.id,
+                    amqp::ReplyCode::no_route,
+                    as_seen(core_.pool, message)});
+            return Forecast::refused;
+        }
+        for (Queue* const queue : route.queues) {
+            if (!queue->refuses_when_full) continue;
+            Addition& addition = additions[queue];
+            addition.body_bytes += message->body().size();
+            if (++addition.messages == 1
+                    ? enqueuer_.is_full(*queue, *message)
+                    : addition.overflows(*queue) && !addition.may_pass_through(*queue))
+                return Forecast::refused;
+        }
+        for (const QueueEntry* const queue : route.elsewhere) {
+            const bool rejects = queue->settings.has_length_limit() &&
+                                 queue->settings.overflow != Overflow::drop_head;
+            // An unreplicated queue also refuses while its node is unreachable.
+            if (rejects || !queue->replicated) result = Forecast::decided_elsewhere;
+        }
+    }
+    return result;
+}
+
+void Transactions::refuse(ChannelState& channel) {
+    if (!is_in_process(channel)) return sessions_.fail_transaction(channel);
+    // A failure of the channel would count against the delivery limit of all that it has prefetched.
+    channel.transaction = {};
+    sessions_.reply(channel, amqp::TxRollbackOk{});
+}
+
+void Transactions::commit_publishes_first(ChannelState& channel) {
+    channel.transaction.ending_ids = ids_ending_with_commit(channel);
+    std::vector<Settle> settles = std::exchange(channel.transaction.settles, {});
+    (void)publish(channel, false);
+    const Transaction done = finish(channel);
+    if (done.refused || done.answers->refused) return refuse(channel);
+    channel.transaction.settles = std::move(settles);
+    if (done.answers->awaited == 0) return commit(channel);
+    channel.transaction.answers = done.answers;
+    core_.commits.request();
+    sessions_.park(channel, perform_again(channel, amqp::TxCommit{}), ParkReason::queue);
+    done.answers->then = Waiter{channel.last_ticket, key_of(channel), Waiter::HeldReply{nullptr}};
+}
 
 void Transactions::commit(ChannelState& channel) {
     Transaction& transaction = channel.transaction;
@@ -35,6 +170,12 @@ void Transactions::commit(ChannelState& channel) {
     }
     if (core_.clustered() && !transaction.answers)
         transaction.answers = std::make_shared<RemoteWait>();
+    if (!transaction.under_way && is_in_process(channel) && channel.session->vhost) {
+        const Forecast outcome = forecast(channel);
+        if (outcome == Forecast::refused) return refuse(channel);
+        if (outcome == Forecast::decided_elsewhere && !transaction.settles.empty())
+            return commit_publishes_first(channel);
+    }
     const bool in_turns =
         !sessions_.is_draining() && transaction.publishes.size() > kPublishedAtOnce;
     if (!transaction.under_way) prepare_successors(channel, in_turns);
@@ -42,7 +183,7 @@ void Transactions::commit(ChannelState& channel) {
         return sessions_.park(channel, perform_again(channel, amqp::TxCommit{}), ParkReason::turn);
     const Transaction done = finish(channel);
     // As in RabbitMQ, a full queue that rejects publishes fails the commit after the rest is done.
-    if (done.refused) return sessions_.fail_transaction(channel);
+    if (done.refused) return refuse(channel);
     const RemoteWaitPtr& elsewhere = done.answers;
     ack_barriers_.ask(channel, elsewhere);
     if (elsewhere && elsewhere->awaited > 0) {
@@ -87,28 +228,8 @@ bool Transactions::publish(ChannelState& channel, bool in_turns) {
     for (std::size_t& at = transaction.published; at < transaction.publishes.size(); ++at) {
         if (in_turns && core_.client_work.is_over()) return false;
         TransactedPublish& transacted = transaction.publishes[at];
-        route.clear();
-        Exchange* const exchange = vhost.find_exchange(transacted.publish.message->exchange());
-        route.stats = exchange ? &exchange->stats : nullptr;
-        for (const Bytes& name : transacted.queues) {
-            if (QueueEntry* const queue = vhost.find_queue(name)) route.add(*queue);
-        }
-        for (const storage::QueueUid uid : transacted.delay_queues) {
-            if (QueueEntry* const queue = core_.topology.find_entry(uid)) route.add(*queue);
-        }
+        transaction.refused |= !route_at_commit(core_, vhost, transacted, route);
         const Message& message = *transacted.publish.message;
-        for (const storage::QueueUid uid : transacted.pinned) {
-            QueueEntry* const queue = core_.topology.find_entry(uid);
-            if (queue) route.add(*queue);
-            transaction.refused |= !queue;
-        }
-        if (message.exchange().empty() && !core_.options.compatibility.pins_transaction_routes) {
-            const auto& more_keys = transacted.publish.more_keys;
-            if (more_keys)
-                vhost.route(nullptr, message, route, *more_keys);
-            else
-                vhost.route(nullptr, message, route);
-        }
         core_.client_work.add_message(
             message.properties().size(), message.body().size(), route.size());
         for (const QueueEntry* const queue : route.elsewhere) {
@@ -118,6 +239,8 @@ bool Transactions::publish(ChannelState& channel, bool in_turns) {
         if (!transaction.ending_ids.empty())
             mark_successor(
                 core_.topology, transaction.ending_ids, route, transacted.publish.message);
+        // The forecast has accepted the whole transaction.
+        const LiftedLimits lifted(route, is_in_process(channel));
         transaction.refused |= !publishing_.publish_to(
             route,
             channel,
@@ -129,6 +252,8 @@ bool Transactions::publish(ChannelState& channel, bool in_turns) {
 
 Transaction Transactions::finish(ChannelState& channel) {
     Transaction transaction = std::exchange(channel.transaction, {});
+    // No forecast is certain. A client in the process keeps its deliveries after any refusal.
+    if (transaction.refused && is_in_process(channel)) transaction.settles.clear();
     if (!transaction.publishes.empty() && !transaction.settles.empty()) announce(channel);
     for (const Settle& command : transaction.settles) acks_.settle(channel, command);
     if (!transaction.under_way) return transaction;

@@ -11,6 +11,7 @@ namespace lvt::broker {
 
 class AckBarriers;
 class Acks;
+class Enqueuer;
 class LeaderWait;
 class Peers;
 class Sessions;
@@ -19,13 +20,14 @@ class Transactions {
 public:
     Transactions(
         CoreContext& core, Sessions& sessions, Peers& peers, LeaderWait& leader_wait,
-        AckBarriers& ack_barriers, Acks& acks, Publishing& publishing)
+        AckBarriers& ack_barriers, Acks& acks, Enqueuer& enqueuer, Publishing& publishing)
         : core_(core),
           sessions_(sessions),
           peers_(peers),
           leader_wait_(leader_wait),
           ack_barriers_(ack_barriers),
           acks_(acks),
+          enqueuer_(enqueuer),
           publishing_(publishing) {}
 
     void commit(ChannelState& channel);
@@ -38,6 +40,15 @@ public:
     void on_commit_built() { unwritten_ = false; }
 
 private:
+    enum class Forecast : std::uint8_t { accepted, refused, decided_elsewhere };
+
+    /// Returns what the queues would do with the publishes. It returns a message to its client if
+    /// that is the reason for a refusal.
+    Forecast forecast(ChannelState& channel);
+    /// Answers a commit of which a queue has refused a message.
+    void refuse(ChannelState& channel);
+    /// Commits the publishes, and runs tx.commit again for the acks when all are accepted.
+    void commit_publishes_first(ChannelState& channel);
     /// Lets the publishes take over the deduplication IDs that end with the acks.
     void prepare_successors(ChannelState& channel, bool in_turns);
     /// Returns false if another large transaction comes first.
@@ -53,6 +64,7 @@ private:
     LeaderWait& leader_wait_;
     AckBarriers& ack_barriers_;
     Acks& acks_;
+    Enqueuer& enqueuer_;
     Publishing& publishing_;
     /// The channel whose transaction takes several turns, or null.
     ChannelState* under_way_ = nullptr;

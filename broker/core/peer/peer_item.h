@@ -224,6 +224,8 @@ inline constexpr ByteView kItemsKnown = "items";
 inline constexpr std::size_t kFirstItems = 31;
 /// In the same way it says how far it has applied the metadata group's log: at first, and to whoever has proposed a change.
 inline constexpr ByteView kApplied = "applied";
+/// From version 0.5.0 on, its first batch also has the highest FeatureLevel that it understands.
+inline constexpr ByteView kLevelKnown = "level";
 
 /// Type on the wire = index + 1. Sessions are those of the node that has the client. Shadows hear of the effects named here only.
 using PeerItem = std::variant<

@@ -86,6 +86,22 @@ void ConsumerRound::unpark(Consumer& consumer) {
     on.parked.push_back(&consumer);
 }
 
+namespace {
+
+/// Returns true if the consumer must wait while all consumers together hold too much. With large
+/// messages, kUnackedFree of them would raise the memory alarm, and block the consumer's results.
+bool has_its_share(const Consumer& consumer) {
+    constexpr std::uint64_t kShares = 8;
+    if (consumer.unacked.count() >= kUnackedFree) return true;
+    std::uint64_t bytes = 0;
+    consumer.unacked.for_each([&bytes](const Unacked& one) {
+        if (one.entry.message) bytes += one.entry.message->body().size();
+    });
+    return bytes > consumer.all_unacked->limit / kShares;
+}
+
+}  // namespace
+
 bool ConsumerRound::eligible(Consumer& consumer) {
     if (!consumer.no_ack) {
         Credit& own = consumer.prefetch;
@@ -101,8 +117,8 @@ bool ConsumerRound::eligible(Consumer& consumer) {
             return false;
         }
     }
-    if (!consumer.no_ack && !consumer.all_unacked->available() &&
-        consumer.unacked.count() >= kUnackedFree) [[unlikely]] {
+    if (!consumer.no_ack && !consumer.all_unacked->available() && has_its_share(consumer))
+        [[unlikely]] {
         park(consumer, *consumer.all_unacked);
         return false;
     }

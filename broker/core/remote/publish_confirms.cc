@@ -54,7 +54,9 @@ void PublishConfirms::answered(const RemoteWaitPtr& wait, bool refused) {
         ChannelState* const channel = sessions_.find_channel(then.channel);
         if (const auto* const run = std::get_if<Waiter::ConfirmRun>(&then.action))
             return channel ? nack_publish(core_, *channel, run->first) : void();
-        if (std::holds_alternative<Waiter::HeldReply>(then.action))
+        // Without a reply, a parked tx.commit runs again and finds the refusal.
+        if (const auto* const held = std::get_if<Waiter::HeldReply>(&then.action);
+            held && held->method)
             return channel ? sessions_.fail_transaction(*channel) : void();
     }
     if (core_.commits.durable(then.ticket)) return listener_.on_due(then);

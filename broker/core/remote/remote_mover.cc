@@ -62,7 +62,7 @@ std::map<storage::QueueUid, SeqSet> RemoteMover::unsettled_originals() const {
 
 void RemoteMover::send_move(RemoteNode& peer, RemoteMove move) {
     const bool can_return = move.original && move.original->sent;
-    if (can_return && old_leader_may_drop(core_.topology, move.queues, *move.copy)) {
+    if (can_return && old_leader_may_drop(core_, move.queues, *move.copy)) {
         move.refused = true;
         return settle_move(move);
     }

@@ -147,8 +147,7 @@ void RemotePublishes::add_elsewhere(
     // The nack makes the mover keep its original. A link would wait at each of its own repeats
     // until the upgrade ends, so the leader decides about its messages.
     const bool is_of_link = channel.session->is_mover && !parts.is_import;
-    if (parts.is_awaited && !is_of_link &&
-        old_leader_may_drop(core_.topology, queue, *parts.message)) {
+    if (parts.is_awaited && !is_of_link && old_leader_may_drop(core_, queue, *parts.message)) {
         parts.refused = true;
         return;
     }

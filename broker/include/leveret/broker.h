@@ -7,7 +7,15 @@
 // and never ends it. Any number of brokers may live in one process; they share nothing.
 #pragma once
 
+#if __cplusplus < 202002L
+#error "Leveret's C++ headers need C++20. Compile with -std=c++20, or use pkg-config's leveret++."
+#endif
+
+#include "leveret/message.h"
+
 #include <cstdint>
+#include <cstdio>
+#include <exception>
 #include <filesystem>
 #include <functional>
 #include <map>
@@ -18,11 +26,13 @@
 #include <string_view>
 #include <utility>
 #include <variant>
+#include <vector>
 
 namespace leveret {
 
-// leveret/client.h defines these two.
+// leveret/client.h defines these three.
 class Client;
+class Consumer;
 struct ClientOptions;
 
 enum class ErrorCode : std::uint8_t {
@@ -49,6 +59,27 @@ struct Error {
     ErrorCode code = ErrorCode::other;
 };
 
+/// Result::value() throws it.
+class Exception : public std::runtime_error {
+public:
+    explicit Exception(const Error& error) : std::runtime_error(error.message), code_(error.code) {}
+    ErrorCode code() const { return code_; }
+
+private:
+    ErrorCode code_;
+};
+
+namespace detail {
+#ifdef __cpp_exceptions
+[[noreturn]] inline void throw_error(const Error& error) { throw Exception(error); }
+#else
+[[noreturn]] inline void throw_error(const Error& error) {
+    std::fprintf(stderr, "leveret: %s\n", error.message.c_str());
+    std::terminate();
+}
+#endif
+}  // namespace detail
+
 /// A value or an error.
 template <class T>
 class [[nodiscard]] Result {
@@ -59,7 +90,7 @@ public:
     bool has_value() const { return content_.index() == 0; }
     explicit operator bool() const { return has_value(); }
 
-    /// Throws std::runtime_error with the error's message where there is none.
+    /// Throws Exception if there is an error. With -fno-exceptions, it ends the program instead.
     T& value() & {
         require_value();
         return std::get<0>(content_);
@@ -72,6 +103,11 @@ public:
         require_value();
         return std::get<0>(std::move(content_));
     }
+    /// A consumer that is not kept is cancelled at once.
+    [[nodiscard]] T&& value() && requires std::same_as<T, Consumer> {
+        require_value();
+        return std::get<0>(std::move(content_));
+    }
     T& operator*() & { return value(); }
     T&& operator*() && { return std::move(*this).value(); }
     T* operator->() { return &value(); }
@@ -81,7 +117,7 @@ public:
 
 private:
     void require_value() const {
-        if (!has_value()) throw std::runtime_error(std::get<1>(content_).message);
+        if (!has_value()) detail::throw_error(std::get<1>(content_));
     }
 
     std::variant<T, Error> content_;
@@ -96,9 +132,9 @@ public:
 
     bool has_value() const { return !error_; }
     explicit operator bool() const { return has_value(); }
-    /// Throws std::runtime_error with the error's message if there is one.
+    /// Throws Exception if there is an error.
     void value() const {
-        if (error_) throw std::runtime_error(error_->message);
+        if (error_) detail::throw_error(*error_);
     }
     /// Throws std::bad_optional_access after a success.
     const Error& error() const { return error_.value(); }
@@ -128,6 +164,33 @@ struct BrokerOptions {
     /// Publishers wait while the broker's own messages, definitions and caches take more memory than
     /// this. The host's memory does not count. 0 stands for 40 % of the machine or container.
     std::uint64_t memory_limit_bytes = 0;
+    /// `leveret ctl --data-dir` reaches the broker while it runs. This needs `data_dir`.
+    bool control_socket = false;
+};
+
+struct QueueStatus {
+    std::string name;
+    std::uint64_t ready = 0;
+    std::uint64_t unacknowledged = 0;
+    std::uint64_t consumers = 0;
+};
+
+struct Policy {
+    std::string name = {};
+    /// This regular expression selects queues or exchanges by their names.
+    std::string pattern = {};
+    /// It has keys such as "max-length" and "dead-letter-exchange".
+    Table definition = {};
+    /// This is "queues", "exchanges", "all", or a type such as "quorum_queues".
+    std::string apply_to = "all";
+    int priority = 0;
+};
+
+struct RetryCounts {
+    std::uint64_t moved = 0;
+    /// So many messages have stayed in the queue, for this reason.
+    std::uint64_t left = 0;
+    std::string reason = {};
 };
 
 class Broker {
@@ -149,6 +212,22 @@ public:
     /// Returns a client inside this process, which uses no socket. Include leveret/client.h for it.
     Result<Client> connect();
     Result<Client> connect(const ClientOptions& options);
+
+    /// Returns false if the broker has no data directory, and so loses all messages when it stops.
+    bool is_durable() const;
+
+    // The following calls act in the default virtual host, without a check of permissions. Any
+    // thread but the broker's own may make them.
+
+    Result<std::vector<QueueStatus>> list_queues();
+    /// Returns the queue's first ready messages, and leaves them in the queue.
+    Result<std::vector<Message>> peek(std::string_view queue, std::size_t count = 10);
+    /// Moves up to `count` dead letters from this queue back to the queues in which they died.
+    Result<RetryCounts> retry_messages(std::string_view queue, std::uint64_t count = UINT64_MAX);
+    /// Creates or replaces the policy.
+    Result<void> set_policy(const Policy& policy);
+    /// Copies all that is durable into a new or empty directory, on which a broker can start.
+    Result<void> backup(const std::filesystem::path& directory);
 
     /// Ends all connections (320 CONNECTION_FORCED), makes everything durable and returns when all is closed. Any thread but the
     /// broker's own; a second call does nothing.

@@ -65,6 +65,14 @@ struct ClientOptions {
     std::optional<std::string> user = {};
     std::optional<std::string> password = {};
     std::optional<std::string> vhost = {};
+    /// connect() returns at once, and the client keeps trying. Calls wait as during a reconnect.
+    bool connect_in_background = false;
+    /// These callbacks run when a connection is ready, including the first, and when it is lost.
+    std::function<void()> on_connected = {};
+    std::function<void(const Error&)> on_disconnected = {};
+    /// A commit applies nothing, and fails with `nacked`, if no queue gets one of its mandatory
+    /// messages. Only Broker::connect() takes this option, since AMQP cannot do it.
+    bool unroutable_fails_commit = false;
 };
 
 struct QueueOptions {
@@ -109,7 +117,8 @@ struct ConsumeOptions {
     /// The consumer holds at most this many unacknowledged deliveries. It must not be 0.
     std::uint16_t prefetch = 100;
     /// A stream is read from "first", "last", "next", an offset, a Timestamp, or an age such as
-    /// "1h". It must be set for a stream. After a reconnect, the consumer continues at its first
+    /// "1h". Without it, a stream that this client has declared is refused, and any other is read
+    /// from "next". After a reconnect, the consumer continues at its first
     /// unacknowledged message.
     std::optional<Value> offset = {};
     /// The queue may have no other consumer.
@@ -134,12 +143,15 @@ public:
     std::string_view routing_key() const;
     /// Returns true if the message may have been delivered before.
     bool redelivered() const;
+    /// Returns how often the message has been delivered, including this time. Only a quorum queue
+    /// counts beyond 2.
+    std::uint32_t attempts() const;
     /// Decodes the properties and headers at each call.
     Properties properties() const;
     /// Returns the message's position if it comes from a stream.
     std::optional<std::uint64_t> offset() const;
 
-    /// These three settle the delivery without waiting for the broker. They return false and do
+    /// These calls settle the delivery without waiting for the broker. They return false and do
     /// nothing if it is settled already, or if its channel is known to be lost. A message whose ack
     /// does not reach the broker is delivered again.
     bool ack();
@@ -147,6 +159,9 @@ public:
     bool reject();
     /// Puts the message back at once. A stream does not deliver it again.
     bool requeue();
+    /// Puts the message back after the delay, or when its consumer ends. It counts against the
+    /// prefetch count meanwhile.
+    bool requeue(std::chrono::milliseconds delay);
 
 private:
     friend struct lvt::api::Access;
@@ -190,8 +205,9 @@ public:
     void ack(Delivery delivery);
 
     /// Applies everything, waits until it is durable, and leaves the transaction empty.
-    /// After `unroutable`, and possibly `nacked`, the acks and other publishes ARE committed. After
-    /// `timeout` or `disconnected` the outcome is unknown. A commit is never resent.
+    /// After `nacked`, a client in the broker's process has acknowledged nothing, but over the
+    /// network the acks may be committed. After `unroutable`, the acks and other publishes ARE
+    /// committed. After `timeout` or `disconnected` the outcome is unknown. A commit is never resent.
     Result<void> commit();
     /// Forgets the publishes, and drops the deliveries, which requeues them.
     void rollback();
@@ -249,7 +265,9 @@ public:
     /// Returns without waiting for the confirm. `done` gets the result exactly once; after close(),
     /// it does so within this call. Messages to one exchange keep their order.
     void publish(Message message, PublishCallback done, WhenFull when_full = WhenFull::wait);
-    /// Waits until all earlier publishes have their result. Their callbacks may run later.
+    /// Waits until all earlier publishes have their result, and their callbacks have run. It cannot
+    /// wait for the callbacks of an executor, within a callback, or for one that takes more than a
+    /// second. It then fails with the first error that a callback has yet to get.
     Result<void> flush();
 
     /// Calls the handler for one delivery at a time, in the queue's order. The handler may throw.
@@ -272,6 +290,10 @@ public:
     /// current connection. It says nothing about publishes, which have their own results. Callbacks
     /// have run when it returns, unless one of them calls it or an executor still holds them.
     Result<void> close();
+    /// Works like close(), but handlers and unconfirmed publishes together get only `limit`. It
+    /// fails with ErrorCode::timeout if a handler still runs then, whose message is requeued. The
+    /// destructors of the client and the consumer wait for that handler.
+    Result<void> close(std::chrono::milliseconds limit);
 
 private:
     friend struct lvt::api::Access;

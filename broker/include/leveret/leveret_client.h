@@ -150,6 +150,16 @@ leveret_status leveret_connect_urls(
     const char* const* urls, size_t count, const leveret_client_options* options,
     leveret_client** client);
 
+/* Works like leveret_connect_urls(), but returns at once and keeps trying. `on_connection`, which
+ * may be NULL, gets LEVERET_OK for each connection, and LEVERET_DISCONNECTED when it is lost. */
+leveret_status leveret_connect_in_background(
+    const char* const* urls, size_t count, const leveret_client_options* options,
+    leveret_callback on_connection, void* context, leveret_client** client);
+
+/* Stops the consumers, gives handlers and unconfirmed messages `limit_ms`, and ends the connection.
+ * It returns LEVERET_TIMEOUT if a handler still runs. The client still needs leveret_close(). */
+leveret_status leveret_stop_client(leveret_client* client, uint32_t limit_ms);
+
 /* Stops the consumers, waits for handlers and unconfirmed messages, and frees the client, also if
  * it fails. NULL is allowed. */
 leveret_status leveret_close(leveret_client* client);
@@ -209,7 +219,8 @@ leveret_status leveret_publish(leveret_client* client, const leveret_message* me
  * otherwise never. If `done` is NULL, an error goes to the client's on_error. */
 leveret_status leveret_publish_async(
     leveret_client* client, const leveret_message* message, leveret_callback done, void* context);
-/* Waits until all earlier publishes have their result. Their callbacks may run later. */
+/* Waits until all earlier publishes have their result, and their callbacks have run. If it cannot
+ * wait for a callback, it returns the error that this callback has yet to get. */
 leveret_status leveret_flush(leveret_client* client);
 
 /* Consuming */
@@ -247,15 +258,18 @@ leveret_status leveret_get(
 /* The message is valid until the delivery is freed. */
 const leveret_message* leveret_delivery_message(const leveret_delivery* delivery);
 bool leveret_delivery_redelivered(const leveret_delivery* delivery);
+/* Returns how often it has been delivered, including now. Only a quorum queue counts beyond 2. */
+uint32_t leveret_delivery_attempts(const leveret_delivery* delivery);
 /* Returns the message's position in its stream, or -1 if it comes from another kind of queue. */
 int64_t leveret_delivery_offset(const leveret_delivery* delivery);
 
-/* Each of these four frees the delivery, and allows NULL. The first three return false if its
+/* Each of these five frees the delivery, and allows NULL. The first four return false if its
  * channel is known to be lost, so that the message is delivered again. */
 bool leveret_ack(leveret_delivery* delivery);
 /* Discards the message, or dead-letters it if its queue says so. */
 bool leveret_reject(leveret_delivery* delivery);
 bool leveret_requeue(leveret_delivery* delivery);
+bool leveret_requeue_after(leveret_delivery* delivery, uint32_t delay_ms);
 /* Requeues the message after the consumer's retry delay. */
 void leveret_drop(leveret_delivery* delivery);
 
@@ -272,6 +286,46 @@ leveret_status leveret_transaction_ack(
 leveret_status leveret_commit(leveret_transaction* transaction);
 /* Drops the transaction's deliveries, and frees it. NULL is allowed. */
 void leveret_rollback(leveret_transaction* transaction);
+
+/* Looking inside a broker from leveret_start(). These functions act in its default virtual host. */
+
+/* Returns false if the broker has no data directory, and so loses all messages when it stops. */
+bool leveret_is_durable(const leveret_broker* broker);
+
+typedef struct leveret_queue_status {
+    const char* name;
+    uint64_t ready;
+    uint64_t unacknowledged;
+    uint64_t consumers;
+} leveret_queue_status;
+
+/* These two call `visit` for each queue or message, which is valid during that call. */
+leveret_status leveret_list_queues(
+    leveret_broker* broker, void (*visit)(void* context, const leveret_queue_status* queue),
+    void* context);
+/* Shows the queue's first `count` ready messages, and leaves them in the queue. */
+leveret_status leveret_peek(
+    leveret_broker* broker, const char* queue, size_t count,
+    void (*visit)(void* context, const leveret_message* message), void* context);
+
+/* Moves `count` dead letters, or with 0 all, from this queue back to the queues in which they died.
+ * `moved` and `left` may be NULL. */
+leveret_status leveret_retry_messages(
+    leveret_broker* broker, const char* queue, uint64_t count, uint64_t* moved, uint64_t* left);
+
+typedef struct leveret_policy {
+    const char* name;
+    const char* pattern;
+    const leveret_field* definition;
+    /* The default is "all". */
+    const char* apply_to;
+    int32_t priority;
+} leveret_policy;
+
+leveret_status leveret_set_policy(leveret_broker* broker, const leveret_policy* policy);
+
+/* Copies all that is durable into a new or empty directory, on which a broker can start. */
+leveret_status leveret_backup(leveret_broker* broker, const char* directory);
 
 /* NOLINTEND(readability-identifier-naming) */
 

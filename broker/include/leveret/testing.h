@@ -235,9 +235,10 @@ public:
 
     std::vector<Event> events(const EventFilter& filter = {});
     /// Waits until `count` events match, including earlier ones, and returns all that match.
+    std::vector<Event> expect(const EventFilter& filter, unsigned count = 1);
+    /// With a count of 0, it fails if an event matches now or within the timeout.
     std::vector<Event> expect(
-        const EventFilter& filter, unsigned count = 1,
-        std::chrono::milliseconds timeout = kTestTimeout);
+        const EventFilter& filter, unsigned count, std::chrono::milliseconds timeout);
     /// Waits until all work is done. The outcome of a timeout says who holds what.
     Outcome settle(std::chrono::milliseconds timeout = kTestTimeout);
     Outcome settle_with(const SettleOptions& options);
@@ -262,7 +263,8 @@ public:
     Node leader_of(std::string_view queue, std::chrono::milliseconds timeout = kTestTimeout);
     void isolate(unsigned index) { node(index).isolate(); }
     void heal();
-    /// Empties the queues, the record and the rules. Definitions and connections stay.
+    /// Empties the queues, the record and the rules. Definitions and connections stay. It then throws
+    /// if a rule has not fired, unless report() or all_faults_fired() has shown that.
     void reset();
 
     /// Returns the last events and the queues as text, for the output of a failed test.

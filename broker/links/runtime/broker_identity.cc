@@ -56,7 +56,8 @@ BrokerIdentity broker_identity(const Config& config) {
     const Bytes place = config.data_dir.empty() ? place_of_port(config.listeners)
                                                 : place_of_directory(config.data_dir);
     if (machine.empty() || place.empty()) return {};
-    return {machine + '\n' + place};
+    return {fmt::format(
+        "{}\n{}\n{}\n{}", machine, place, config.node_name, config.server.cluster_name)};
 }
 
 }  // namespace lvt::broker

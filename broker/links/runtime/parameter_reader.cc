@@ -4,6 +4,7 @@
 
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 
@@ -59,7 +60,7 @@ std::size_t ParameterReader::choice(ByteView key, std::initializer_list<ByteView
     const ByteView word = value->is_string() ? ByteView(value->get_string()) : ByteView();
     const auto* const found = std::ranges::find(words, word);
     if (found != words.end()) return static_cast<std::size_t>(found - words.begin());
-    refuse_value(key, fmt::format("one of [{}]", fmt::join(words, ",")));
+    refuse_value(key, fmt::format("one of [{}]", fmt::join(words.begin(), words.end(), ",")));
     return 0;
 }
 

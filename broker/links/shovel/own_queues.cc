@@ -1,14 +1,13 @@
 #include "broker/links/shovel/own_queues.h"
 
 #include "broker/core/api/link_queues.h"
-#include "broker/core/matching/consistent_hash.h"
 #include "broker/core/topology/topology.h"
+#include "broker/links/shovel/queue_pointer.h"
 #include "broker/links/shovel/shovel_properties.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cctype>
 
 namespace lvt::broker {
 
@@ -17,8 +16,6 @@ namespace {
 constexpr std::int64_t kOwnQueueExpiryMs = std::int64_t{7} * 24 * 3600 * 1000;
 /// A shovel remembers its queues at this many sources.
 constexpr std::size_t kOwnQueuesMax = 16;
-/// The name must be short enough to appear whole in the source's errors.
-constexpr std::size_t kShownNameMax = 48;
 
 /// A queue whose node is down gives 404 too, with another text.
 bool is_missing_queue(const EndpointError& error) {
@@ -26,23 +23,6 @@ bool is_missing_queue(const EndpointError& error) {
 }
 
 }  // namespace
-
-/// The result must stay the same in later versions. It depends on the binding, because a broker
-/// without data could not remove an earlier one.
-Bytes own_queue_name(const Bytes& broker, const LinkId& shovel, const ShovelEnd& end) {
-    // A client could declare a queue with a known name first, and read the events without the tag.
-    if (!end.exchange || end.exchange == kEventExchange || broker.empty()) return {};
-    Bytes identity;
-    for (const Bytes& part :
-         {broker, shovel.vhost, shovel.name, *end.exchange, end.exchange_key.value_or("")})
-        identity += fmt::format("{}:{}", part.size(), part);
-    Bytes shown = shovel.name.substr(0, kShownNameMax);
-    const auto is_unusual = [](unsigned char c) {
-        return c >= 0x80 || (!std::isalnum(c) && c != '-');
-    };
-    std::ranges::replace_if(shown, is_unusual, '_');
-    return fmt::format("{}{}.{:016x}", kShovelQueuePrefix, shown, hash_of(identity));
-}
 
 void OwnQueues::prepare(AmqpEndpoint& source, const LinkUri& uri, Ready ready) {
     source_ = &source;
@@ -65,7 +45,7 @@ void OwnQueues::forget_source() {
 
 /// Every name is tried, because different URIs may lead to one broker.
 void OwnQueues::find(std::size_t index) {
-    if (index == queues().size()) return end_.exchange ? find_by_name() : ready_({});
+    if (index == queues().size()) return end_.exchange ? declare(true) : ready_({});
     const amqp::QueueDeclare passive{.queue = queues()[index].name, .passive = true};
     source_->call(kSetupChannel, passive, [this, index](const AmqpEndpoint::Reply& reply) {
         const auto at = queues().begin() + static_cast<std::ptrdiff_t>(index);
@@ -93,27 +73,10 @@ void OwnQueues::find(std::size_t index) {
     });
 }
 
-/// An existing queue is used whatever its arguments are.
-void OwnQueues::find_by_name() {
-    if (name_.empty()) return declare({}, true);
-    const amqp::QueueDeclare passive{.queue = name_, .passive = true};
-    source_->call(kSetupChannel, passive, [this](const AmqpEndpoint::Reply& reply) {
-        if (reply.has_value()) {
-            const auto& queue = std::get<amqp::QueueDeclareOk>(*reply);
-            if (may_share_ || queue.consumer_count == 0) return remember(queue);
-            // A broker that has moved away with its data still has the name.
-            return use_server_name(fmt::format("another broker uses '{}'", name_));
-        }
-        if (is_missing_queue(reply.error())) return declare(name_, true);
-        is_forbidden(reply.error()) ? use_server_name(reply.error().text)
-                                    : failed_(reply.error().text);
-    });
-}
-
 /// src-queue-args apply, unless the source rejects them. The source's default queue type does not,
 /// because it may be a stream, which the shovel would read from its end.
-void OwnQueues::declare(const Bytes& name, bool with_arguments) {
-    amqp::QueueDeclare method{.queue = name, .durable = true};
+void OwnQueues::declare(bool with_arguments) {
+    amqp::QueueDeclare method{.durable = true};
     method.arguments.add_long("x-expires", kOwnQueueExpiryMs).add_string("x-queue-type", "classic");
     amqp::Table fixed;
     fixed.add_string(kShovelNameArgument, context_.status.id.name);
@@ -121,52 +84,72 @@ void OwnQueues::declare(const Bytes& name, bool with_arguments) {
     if (with_arguments)
         method.arguments = merge_headers(method.arguments.view(), end_.queue_arguments);
     method.arguments = merge_headers(method.arguments.view(), fixed);
-    const auto leave_out_arguments = [this, name](const std::string& reason) {
+    const auto leave_out_arguments = [this](const std::string& reason) {
         context_.warn("src-queue-args are left out: " + reason);
-        declare(name, false);
+        declare(false);
     };
     if (method.arguments.find("x-queue-type").value_or(amqp::FieldValue{}).string() == "stream")
         return leave_out_arguments("the shovel's queue cannot be a stream");
     const bool may_retry = with_arguments && !end_.queue_arguments.empty();
-    const auto on_reply = [this, is_named = !name.empty(), may_retry, leave_out_arguments](
-                              const AmqpEndpoint::Reply& reply) {
-        if (reply.has_value()) {
-            const auto& queue = std::get<amqp::QueueDeclareOk>(*reply);
-            const bool is_new = queue.message_count == 0 && queue.consumer_count == 0;
-            return is_named && is_new ? check_permissions(queue) : remember(queue);
-        }
+    const auto on_reply = [this, may_retry, leave_out_arguments](const AmqpEndpoint::Reply& reply) {
+        if (reply.has_value()) return point_at(std::get<amqp::QueueDeclareOk>(*reply), true);
         if (reply.error().code == 406 && may_retry) return leave_out_arguments(reply.error().text);
-        if (is_named) return use_server_name(reply.error().text);
         failed_(reply.error().text);
     };
     source_->call(kSetupChannel, method, on_reply);
 }
 
-/// A user who may declare the queue need not be allowed to bind and read it. The queue is empty and
-/// has no binding yet, so these methods change nothing.
-void OwnQueues::check_permissions(const amqp::QueueDeclareOk& queue) {
-    const amqp::QueueUnbind unbind{
-        .queue = name_, .exchange = binding().exchange, .routing_key = binding().routing_key};
-    const auto on_checked = [this, queue](const EndpointError* error) {
-        if (!error || !is_forbidden(*error)) return remember(queue);
-        const amqp::QueueDelete deletion{.queue = name_, .if_empty = true};
-        source_->call(kSetupChannel, deletion, [this, cause = error->text](const auto&) {
-            use_server_name(cause);
+Bytes OwnQueues::pointer_for(const Bytes& exchange, const Bytes& key) const {
+    return queue_pointer_name(
+        identity_.text, context_.status.id, exchange, key, end_.queue_arguments);
+}
+
+std::vector<amqp::Method> OwnQueues::pointing_at(const Bytes& queue) const {
+    return {
+        queue_pointer(pointer(), context_.status.id.name, queue),
+        amqp::QueueBind{.queue = queue, .exchange = pointer()}};
+}
+
+void OwnQueues::point_at(const amqp::QueueDeclareOk& fresh, bool may_replace) {
+    if (pointer().empty()) return remember(fresh);
+    const auto on_done = [this, fresh, may_replace](const EndpointError* error) {
+        if (!error) return remember(fresh);
+        const std::optional<Bytes> earlier = queue_pointed_at(*error);
+        if (!earlier) return use_without_pointer(fresh, error->text);
+        follow_pointer(*earlier, fresh, may_replace);
+    };
+    source_->call_all(kSetupChannel, pointing_at(fresh.queue), on_done);
+}
+
+/// The earlier queue replaces the fresh one.
+void OwnQueues::follow_pointer(
+    const Bytes& name, const amqp::QueueDeclareOk& fresh, bool may_replace) {
+    const auto on_reply = [this, name, fresh, may_replace](const AmqpEndpoint::Reply& reply) {
+        // A broker that has moved away with its data has stored the name, and needs no pointer.
+        const bool is_taken = reply.has_value() && !identity_.is_configured &&
+                              std::get<amqp::QueueDeclareOk>(*reply).consumer_count > 0;
+        if (is_taken || (reply.has_error() && is_missing_queue(reply.error()))) {
+            if (is_taken) context_.warn(fmt::format("another consumer reads '{}'", name));
+            if (!may_replace) return use_without_pointer(fresh, "its pointer keeps changing");
+            const amqp::ExchangeDelete stale{.exchange = pointer()};
+            return source_->call(
+                kSetupChannel, stale, [this, fresh](const auto&) { point_at(fresh, false); });
+        }
+        // A queue whose node is down must not be abandoned.
+        if (reply.has_error() && reply.error().code != 404)
+            return use_without_pointer(fresh, reply.error().text);
+        const amqp::QueueDelete deletion{.queue = fresh.queue};
+        source_->call(kSetupChannel, deletion, [this, earlier = reply](const auto&) {
+            if (earlier.has_error()) return failed_(earlier.error().text);
+            remember(std::get<amqp::QueueDeclareOk>(*earlier));
         });
     };
-    source_->call_all(kSetupChannel, {amqp::BasicGet{.queue = name_}, unbind}, on_checked);
+    source_->call(kSetupChannel, amqp::QueueDeclare{.queue = name, .passive = true}, on_reply);
 }
 
-bool OwnQueues::is_forbidden(const EndpointError& error) const {
-    return error.code == 403 && error.text.find(name_) != std::string::npos;
-}
-
-void OwnQueues::use_server_name(const std::string& reason) {
-    context_.warn(
-        "the source names the shovel's queue, which this broker cannot find again if it loses its "
-        "data: " +
-        reason);
-    declare({}, true);
+void OwnQueues::use_without_pointer(const amqp::QueueDeclareOk& fresh, const std::string& reason) {
+    context_.warn("this broker cannot find its queue again if it loses its data: " + reason);
+    remember(fresh);
 }
 
 void OwnQueues::remember(const amqp::QueueDeclareOk& queue) {
@@ -205,7 +188,7 @@ void OwnQueues::bind() {
         if (reply.has_error()) return failed_(reply.error().text);
         const OwnQueue& own = queues().front();
         const bool is_same = own.exchange == end_.exchange && own.key == binding().routing_key;
-        is_same ? on_bound() : unbind_old();
+        is_same ? on_bound(false) : unbind_old();
     });
 }
 
@@ -213,9 +196,15 @@ void OwnQueues::schedule_rebind() {
     rebind_at_ = context_.endpoints.clock.now().monotonic + rebind_delay_;
 }
 
-void OwnQueues::on_bound() {
-    schedule_rebind();
-    ready_(queue_);
+/// A stored queue may lack its pointer. The default identity changes at each boot, and would add a
+/// pointer each time.
+void OwnQueues::on_bound(bool has_new_binding) {
+    const auto finish = [this](const EndpointError*) {
+        schedule_rebind();
+        ready_(queue_);
+    };
+    if (pointer().empty() || !(has_new_binding || identity_.is_configured)) return finish(nullptr);
+    source_->call_all(kSetupChannel, pointing_at(queue_.queue), finish);
 }
 
 /// No broker reports that a binding or its exchange was deleted. An error does not fail the source,
@@ -237,13 +226,16 @@ void OwnQueues::bind_again() {
 /// An error is ignored, because the user may have lost its access to the old exchange.
 void OwnQueues::unbind_old() {
     const OwnQueue& old = queues().front();
-    const amqp::QueueUnbind method{
-        .queue = old.name, .exchange = old.exchange, .routing_key = old.key};
-    source_->call(kSetupChannel, method, [this](const AmqpEndpoint::Reply&) {
+    std::vector<amqp::Method> methods{
+        amqp::QueueUnbind{.queue = old.name, .exchange = old.exchange, .routing_key = old.key}};
+    // The earlier parameter must not find a queue that has another binding.
+    if (const Bytes stale = pointer_for(old.exchange, old.key); !stale.empty())
+        methods.emplace_back(amqp::ExchangeDelete{.exchange = stale});
+    source_->call_all(kSetupChannel, std::move(methods), [this](const EndpointError*) {
         if (!end_.exchange) return ready_({});
         queues().front().exchange = *end_.exchange;
         queues().front().key = end_.exchange_key.value_or("");
-        on_bound();
+        on_bound(true);
     });
 }
 
@@ -265,13 +257,13 @@ std::string OwnQueues::warning() const {
 
 void OwnQueues::delete_all(const Bytes& connection_name, const std::function<void()>& done) {
     std::vector<amqp::Method> methods;
-    // A new shovel of the same name may have the queue by now. RabbitMQ can check that only for a
-    // classic queue. A refusal skips the later methods, so the queue in use comes last.
-    const bool spares = may_share_ && !end_.queue_arguments.find("x-queue-type");
+    // A new shovel of the same name may have the queue by now, and has no consumer while it waits.
+    // RabbitMQ can check that only for a classic queue. A refusal skips the later methods, so the queue in use comes last.
+    const bool spares = identity_.is_configured && !end_.queue_arguments.find("x-queue-type");
     for (const OwnQueue& one : std::vector(queues().rbegin(), queues().rend()))
-        if (const bool is_derived = one.name == name_; !is_shared_ || !is_derived)
+        if (!identity_.is_configured || !is_shared_ || one.name != queue_.queue)
             methods.emplace_back(
-                amqp::QueueDelete{.queue = one.name, .if_unused = spares && is_derived});
+                amqp::QueueDelete{.queue = one.name, .if_unused = spares, .if_empty = spares});
     if (methods.empty()) return done();
     const auto left = std::make_shared<std::size_t>(end_.uris.size());
     const auto on_end = [left, done](const auto&) {

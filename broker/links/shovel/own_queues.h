@@ -1,21 +1,13 @@
 // OwnQueues manages the queue in which a shovel collects the messages of its src-exchange.
 //
-// The name derives from the broker and the shovel, so a broker that has lost its data finds the queue
-// again. A stored name comes first, and each name is stored before its queue is bound, so that no
-// crash strands a message.
-//
-// The source chooses a name instead if the broker has no identity, if the user may not use the derived
-// name, or if a broker whose identity is only its place finds that queue in use.
+// The source names the queue, and the name is stored before the queue is bound, so that no crash
+// strands a message. A broker without a stored name follows its pointer (see queue_pointer.h).
 #pragma once
 
 #include "broker/links/runtime/link.h"
 #include "broker/links/shovel/shovel_settings.h"
 
 namespace lvt::broker {
-
-/// Returns the name for a new queue, or an empty string if the source must choose it. `broker` is
-/// BrokerIdentity::text.
-[[nodiscard]] Bytes own_queue_name(const Bytes& broker, const LinkId& shovel, const ShovelEnd& end);
 
 /// Only the links' thread may use it.
 class OwnQueues {
@@ -31,8 +23,7 @@ public:
         Failed failed)
         : context_(context),
           end_(settings.source),
-          name_(settings.own_queue),
-          may_share_(settings.has_configured_identity),
+          identity_(settings.identity),
           rebind_delay_(rebind_delay),
           failed_(std::move(failed)) {}
 
@@ -51,25 +42,25 @@ public:
 private:
     std::vector<OwnQueue>& queues() const { return context_.progress.queues; }
     void find(std::size_t index);
-    void find_by_name();
-    void declare(const Bytes& name, bool with_arguments);
-    void check_permissions(const amqp::QueueDeclareOk& queue);
-    bool is_forbidden(const EndpointError& error) const;
-    void use_server_name(const std::string& reason);
+    void declare(bool with_arguments);
+    Bytes pointer_for(const Bytes& exchange, const Bytes& key) const;
+    Bytes pointer() const { return pointer_for(binding().exchange, binding().routing_key); }
+    std::vector<amqp::Method> pointing_at(const Bytes& queue) const;
+    void point_at(const amqp::QueueDeclareOk& fresh, bool may_replace);
+    void follow_pointer(const Bytes& name, const amqp::QueueDeclareOk& fresh, bool may_replace);
+    void use_without_pointer(const amqp::QueueDeclareOk& fresh, const std::string& reason);
     void remember(const amqp::QueueDeclareOk& queue);
     void use(const amqp::QueueDeclareOk& queue);
     amqp::QueueBind binding() const;
     void bind();
     void bind_again();
     void schedule_rebind();
-    void on_bound();
+    void on_bound(bool has_new_binding);
     void unbind_old();
 
     LinkContext& context_;
     const ShovelEnd& end_;
-    const Bytes name_;
-    /// An instance that replaces this broker may read the queue while this one still runs.
-    const bool may_share_;
+    const BrokerIdentity& identity_;
     const Milliseconds rebind_delay_;
     const Failed failed_;
     AmqpEndpoint* source_ = nullptr;

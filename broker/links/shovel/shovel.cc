@@ -394,8 +394,7 @@ void plan_shovels(const LinkPlanning& planning, std::vector<LinkPlan>& plans) {
         reader.url.virtual_host = parameter.vhost;
         reader.shown = "amqp://";
         prepare_uris(planning, plan.parameters, {&reader, 1}, plan);
-        settings.own_queue = own_queue_name(planning.identity.text, plan.id, settings.source);
-        settings.has_configured_identity = planning.identity.is_configured;
+        settings.identity = planning.identity;
         plan.details = shovel_details(settings);
         // A node of version 0.3.0 would forget the name of the shovel's queue.
         const bool remembers = planning.topology.supports(FeatureLevel::v0_4);

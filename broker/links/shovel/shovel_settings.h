@@ -1,6 +1,7 @@
 // ShovelSettings: the parameter of a dynamic shovel, read and validated.
 #pragma once
 
+#include "broker/links/runtime/broker_identity.h"
 #include "broker/links/runtime/parameter_reader.h"
 
 namespace lvt::broker {
@@ -36,10 +37,8 @@ struct ShovelSettings {
     Undeliverable undeliverable = Undeliverable::park;
     /// The planner sets this local URI, through which parked messages are read.
     LinkUri parking_reader;
-    /// The planner sets this name of the queue for src-exchange (see own_queue_name()).
-    Bytes own_queue;
-    /// See BrokerIdentity::is_configured.
-    bool has_configured_identity = false;
+    /// The planner sets this, from which the name of the queue's pointer derives.
+    BrokerIdentity identity;
     /// The other members mean nothing if this has a fault, or is unsupported.
     ParameterCheck check;
 };

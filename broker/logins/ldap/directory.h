@@ -25,7 +25,7 @@ struct DirectoryEntry {
     std::vector<Bytes> values;
 };
 
-/// It is empty if the base of the search does not exist or is hidden.
+/// It is empty if the base of the search does not exist, is hidden, or is on another server.
 using SearchResult = std::optional<std::vector<DirectoryEntry>>;
 
 class Directory {

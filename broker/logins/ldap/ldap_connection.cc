@@ -2,16 +2,10 @@
 
 #include "broker/logins/ldap/ldap_library.h"
 
-#include <fcntl.h>
 #include <fmt/format.h>
-#include <netdb.h>
-#include <netinet/in.h>
-#include <netinet/tcp.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
-#include <csignal>
-#include <system_error>
+#include <algorithm>
+#include <cerrno>
 
 namespace lvt::broker {
 
@@ -19,28 +13,18 @@ namespace {
 
 constexpr int kSearchEntriesMax = 10'000;
 
-/// libldap writes without MSG_NOSIGNAL, and a host process may not ignore SIGPIPE.
-class BlockedSigpipe {
-public:
-    BlockedSigpipe() {
-        sigemptyset(&pipe_);
-        sigaddset(&pipe_, SIGPIPE);
-        pthread_sigmask(SIG_BLOCK, &pipe_, &before_);
-    }
-    ~BlockedSigpipe() {
-        const timespec at_once{};
-        sigtimedwait(&pipe_, nullptr, &at_once);
-        pthread_sigmask(SIG_SETMASK, &before_, nullptr);
-    }
-    BlockedSigpipe(const BlockedSigpipe&) = delete;
-    BlockedSigpipe& operator=(const BlockedSigpipe&) = delete;
-
-private:
-    sigset_t pipe_{};
-    sigset_t before_{};
-};
-
-timeval as_timeval(Milliseconds time) { return {time.count() / 1000, time.count() % 1000 * 1000}; }
+/// Servers refuse a wrong password, or a locked or unknown account, with these codes.
+constexpr int kBindRefusals[] = {
+    LDAP_INVALID_CREDENTIALS,
+    LDAP_INVALID_DN_SYNTAX,
+    LDAP_NO_SUCH_OBJECT,
+    LDAP_INAPPROPRIATE_AUTH,
+    LDAP_INSUFFICIENT_ACCESS,
+    LDAP_CONSTRAINT_VIOLATION};
+/// With these codes the base of a search is missing, hidden, or on another server.
+constexpr int kMissingBase[] = {
+    LDAP_NO_SUCH_OBJECT, LDAP_INVALID_DN_SYNTAX, LDAP_INSUFFICIENT_ACCESS, LDAP_REFERRAL};
+constexpr int kServerTrouble[] = {LDAP_BUSY, LDAP_UNAVAILABLE, LDAP_TIMELIMIT_EXCEEDED, LDAP_OTHER};
 
 int ldap_scope(SearchScope scope) {
     if (scope == SearchScope::base) return LDAP_SCOPE_BASE;
@@ -49,135 +33,128 @@ int ldap_scope(SearchScope scope) {
 
 }  // namespace
 
-Result<void> LdapConnection::connect(const std::string& host, Milliseconds timeout) {
-    addrinfo hints{};
-    hints.ai_socktype = SOCK_STREAM;
-    addrinfo* first = nullptr;
-    const std::string port = std::to_string(settings_.port);
-    if (const int code = ::getaddrinfo(host.c_str(), port.c_str(), &hints, &first); code != 0)
-        return Error{ErrorKind::io, ::gai_strerror(code)};
-    const std::unique_ptr<addrinfo, void (*)(addrinfo*)> addresses(first, ::freeaddrinfo);
-    const timeval limit = as_timeval(timeout);
-    const int on = 1;
-    int error = 0;
-    for (const addrinfo* one = first; one; one = one->ai_next) {
-        close();
-        {
-            const std::lock_guard lock(mutex_);
-            if (is_interrupted_) return Error{ErrorKind::io, "interrupted"};
-            socket_ = ::socket(one->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        }
-        ::setsockopt(socket_, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
-        ::setsockopt(socket_, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
-        ::setsockopt(socket_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-        if (::connect(socket_, one->ai_addr, one->ai_addrlen) == 0) return {};
-        error = errno == EINPROGRESS ? ETIMEDOUT : errno;
+/// libldap reads and writes through these functions.
+struct LdapConnection::SocketLayer {
+    static int setup(Sockbuf_IO_Desc* layer, void* connection) {
+        layer->sbiod_pvt = connection;
+        return 0;
     }
-    return Error{ErrorKind::io, std::generic_category().message(error)};
+    /// Input always counts as ready, so that libldap leaves all waiting to read().
+    static int control(Sockbuf_IO_Desc* /*layer*/, int option, void* /*argument*/) {
+        return option == LBER_SB_OPT_DATA_READY ? 1 : 0;
+    }
+    template <auto kFunction>
+    static ber_slen_t transfer(Sockbuf_IO_Desc* layer, void* data, ber_len_t size) {
+        LdapConnection& self = *static_cast<LdapConnection*>(layer->sbiod_pvt);
+        const Result<std::size_t> count = (self.socket_.*kFunction)(data, size);
+        if (count.has_value()) return static_cast<ber_slen_t>(*count);
+        self.socket_failure_ = count.error().message;
+        // libldap would repeat the call after EINTR or EAGAIN.
+        errno = EPIPE;
+        return -1;
+    }
+
+    static inline Sockbuf_IO functions{
+        setup,
+        nullptr,
+        control,
+        transfer<&LdapSocket::read>,
+        transfer<&LdapSocket::write>,
+        nullptr};
+};
+
+struct LdapConnection::Response {
+    int code = LDAP_SERVER_DOWN;
+    std::unique_ptr<LDAPMessage, int (*)(LDAPMessage*)> messages;
+};
+
+/// The blocking calls of libldap would return the code of a notice of disconnection, even 0.
+LdapConnection::Response LdapConnection::receive(int sent, int id, int type) {
+    Response response{sent, {nullptr, library_.msgfree}};
+    if (sent != LDAP_SUCCESS) return response;
+    LDAPMessage* messages = nullptr;
+    const int received = library_.result(handle_, id, LDAP_MSG_ALL, nullptr, &messages);
+    response.messages.reset(messages);
+    if (received != type || !messages ||
+        library_.parse_result(
+            handle_, messages, &response.code, nullptr, nullptr, nullptr, nullptr, 0) !=
+            LDAP_SUCCESS)
+        response.code = LDAP_SERVER_DOWN;
+    return response;
 }
 
-Result<void> LdapConnection::open(const std::string& host, Milliseconds timeout) {
-    LVT_TRY(connect(host, timeout));
-    const BlockedSigpipe blocked;
-    // libldap takes the name that the certificate must have from the URL.
-    const bool is_v6 = host.find(':') != std::string::npos;
-    const std::string url =
-        fmt::format("ldap://{}:{}", is_v6 ? '[' + host + ']' : host, settings_.port);
-    const int copy = ::fcntl(socket_, F_DUPFD_CLOEXEC, 0);
-    if (copy < 0) return Error{ErrorKind::io, std::generic_category().message(errno)};
-    if (const int code = library_.init_fd(copy, LDAP_PROTO_TCP, url.c_str(), &handle_)) {
-        ::close(copy);
+Result<void> LdapConnection::open(const std::string& host, const ServerAddress& address) {
+    socket_failure_.clear();
+    LVT_TRY(socket_.connect(address));
+    if (const int code = library_.init_fd(socket_.fd(), LDAP_PROTO_EXT, nullptr, &handle_)) {
         handle_ = nullptr;
         return Error{ErrorKind::io, library_.err2string(code)};
     }
+    Sockbuf* buffer = nullptr;
+    library_.get_option(handle_, LDAP_OPT_SOCKBUF, static_cast<void*>(&buffer));
+    if (library_.sockbuf_add_io(buffer, &SocketLayer::functions, LBER_SBIOD_LEVEL_PROVIDER, this) !=
+        0)
+        return Error{ErrorKind::io, "libldap has no memory"};
     const int version = LDAP_VERSION3;
-    const timeval limit = as_timeval(timeout);
     library_.set_option(handle_, LDAP_OPT_PROTOCOL_VERSION, &version);
     library_.set_option(handle_, LDAP_OPT_REFERRALS, LDAP_OPT_OFF);
-    // Any other address than null turns an option on. LDAP_OPT_ON would need a link to liblber.
-    library_.set_option(handle_, LDAP_OPT_RESTART, &library_);
-    library_.set_option(handle_, LDAP_OPT_TIMEOUT, &limit);
-    return settings_.security == LdapSettings::Security::none ? Result<void>() : start_tls();
+    if (servers_.settings().security == LdapSettings::Security::none) return {};
+    const Result<void> secured = start_tls(host);
+    if (secured.has_value()) return {};
+    return Error{ErrorKind::io, "TLS failed: " + secured.error().message};
 }
 
-Result<void> LdapConnection::start_tls() {
-    const WebTls& tls = settings_.tls;
-    const auto set_file = [this](int option, const std::string& path) {
-        if (!path.empty()) library_.set_option(handle_, option, path.c_str());
-    };
-    // A new context has only the authorities that are set here, and none from ldap.conf.
-    if (tls.verify_peer)
-        set_file(
-            LDAP_OPT_X_TLS_CACERTFILE,
-            tls.cacertfile.empty() ? library_.system_ca_file : tls.cacertfile);
-    set_file(LDAP_OPT_X_TLS_CERTFILE, tls.certfile);
-    set_file(LDAP_OPT_X_TLS_KEYFILE, tls.keyfile.empty() ? tls.certfile : tls.keyfile);
-    const int demand = tls.verify_peer ? LDAP_OPT_X_TLS_HARD : LDAP_OPT_X_TLS_NEVER;
-    const int is_server = 0;
-    library_.set_option(handle_, LDAP_OPT_X_TLS_REQUIRE_CERT, &demand);
-    if (library_.set_option(handle_, LDAP_OPT_X_TLS_NEWCTX, &is_server) != LDAP_OPT_SUCCESS)
-        return Error{ErrorKind::io, "TLS: the certificates or the key cannot be loaded"};
-    const int code = settings_.security == LdapSettings::Security::tls
-                         ? library_.install_tls(handle_)
-                         : library_.start_tls_s(handle_, nullptr, nullptr);
-    if (code == LDAP_SUCCESS) return {};
-    char* detail = nullptr;
-    library_.get_option(handle_, LDAP_OPT_DIAGNOSTIC_MESSAGE, static_cast<void*>(&detail));
-    return Error{
-        ErrorKind::io,
-        fmt::format(
-            "TLS failed, or the certificate is not trusted: {} {}",
-            library_.err2string(code),
-            library_.take_string(detail))};
+Result<void> LdapConnection::start_tls(const std::string& host) {
+    const LdapSettings& settings = servers_.settings();
+    if (settings.security == LdapSettings::Security::start_tls) {
+        int id = 0;
+        const int sent = library_.extended_operation(
+            handle_, LDAP_EXOP_START_TLS, nullptr, nullptr, nullptr, &id);
+        const int code = receive(sent, id, LDAP_RES_EXTENDED).code;
+        if (code != LDAP_SUCCESS) return failure("StartTLS", code);
+    }
+    return socket_.start_tls(servers_.tls(), settings.tls, host);
 }
 
 void LdapConnection::close() {
-    if (socket_ < 0) return;
-    // With the socket shut down, the unbind cannot block.
-    ::shutdown(socket_, SHUT_RDWR);
-    if (handle_) {
-        const BlockedSigpipe blocked;
-        library_.unbind_ext(std::exchange(handle_, nullptr), nullptr, nullptr);
-    }
-    const std::lock_guard lock(mutex_);
-    ::close(std::exchange(socket_, -1));
-}
-
-void LdapConnection::interrupt() {
-    const std::lock_guard lock(mutex_);
-    is_interrupted_ = true;
-    if (socket_ >= 0) ::shutdown(socket_, SHUT_RDWR);
+    // The unbind must not wait for the server.
+    socket_.set_timeout(Milliseconds(0));
+    if (handle_) library_.unbind_ext(std::exchange(handle_, nullptr), nullptr, nullptr);
+    socket_.close();
 }
 
 /// The server's own message is left out, because it may quote the request.
 Error LdapConnection::failure(ByteView step, int code) const {
-    const bool is_of_server = code < 0 || code == LDAP_BUSY || code == LDAP_UNAVAILABLE;
+    const bool is_of_server = code < 0 || std::ranges::count(kServerTrouble, code) > 0;
     return {
         is_of_server ? ErrorKind::io : ErrorKind::invalid,
-        fmt::format("{}: {}", step, library_.err2string(code))};
+        fmt::format(
+            "{}: {}", step, socket_failure_.empty() ? library_.err2string(code) : socket_failure_)};
 }
 
 Result<bool> LdapConnection::bind(const LdapIdentity& identity) {
     // RFC 4513 lets a server accept any name with an empty password.
     if (identity.dn.empty() != identity.password.empty() || identity.dn.find('\0') != Bytes::npos)
         return false;
-    const BlockedSigpipe blocked;
     Bytes password = identity.password;
     berval secret{password.size(), password.data()};
-    const int code = library_.sasl_bind_s(
-        handle_, identity.dn.c_str(), LDAP_SASL_SIMPLE, &secret, nullptr, nullptr, nullptr);
-    if (code == LDAP_INVALID_CREDENTIALS || code == LDAP_INVALID_DN_SYNTAX) return false;
+    int id = 0;
+    const int sent = library_.sasl_bind(
+        handle_, identity.dn.c_str(), LDAP_SASL_SIMPLE, &secret, nullptr, nullptr, &id);
+    const int code = receive(sent, id, LDAP_RES_BIND).code;
+    if (code == LDAP_UNWILLING_TO_PERFORM)
+        return Error{ErrorKind::unsupported, failure("bind", code).message};
+    if (std::ranges::count(kBindRefusals, code) > 0) return false;
     if (code != LDAP_SUCCESS) return failure("bind", code);
     return true;
 }
 
 Result<SearchResult> LdapConnection::search(const DirectorySearch& search) {
     if (search.base.empty() || search.base.find('\0') != Bytes::npos) return SearchResult();
-    const BlockedSigpipe blocked;
     Bytes attribute = search.attribute.empty() ? LDAP_NO_ATTRS : search.attribute;
     char* attributes[] = {attribute.data(), nullptr};
-    LDAPMessage* reply = nullptr;
-    const int code = library_.search_ext_s(
+    int id = 0;
+    const int sent = library_.search_ext(
         handle_,
         search.base.c_str(),
         ldap_scope(search.scope),
@@ -188,14 +165,12 @@ Result<SearchResult> LdapConnection::search(const DirectorySearch& search) {
         nullptr,
         nullptr,
         kSearchEntriesMax,
-        &reply);
-    const std::unique_ptr<LDAPMessage, int (*)(LDAPMessage*)> owner(reply, library_.msgfree);
-    if (code == LDAP_NO_SUCH_OBJECT || code == LDAP_INVALID_DN_SYNTAX ||
-        code == LDAP_INSUFFICIENT_ACCESS)
-        return SearchResult();
+        &id);
+    const auto [code, reply] = receive(sent, id, LDAP_RES_SEARCH_RESULT);
+    if (std::ranges::count(kMissingBase, code) > 0) return SearchResult();
     if (code != LDAP_SUCCESS) return failure("search", code);
     std::vector<DirectoryEntry> entries;
-    for (LDAPMessage* one = library_.first_entry(handle_, reply); one;
+    for (LDAPMessage* one = library_.first_entry(handle_, reply.get()); one;
          one = library_.next_entry(handle_, one)) {
         DirectoryEntry& entry = entries.emplace_back();
         entry.dn = library_.take_string(library_.get_dn(handle_, one));

@@ -1,52 +1,52 @@
 // LdapConnection: a blocking connection to one LDAP server at a time.
-//
-// It makes the socket itself, so that another thread can interrupt any step of libldap.
 #pragma once
 
-#include "broker/logins/ldap/ldap_settings.h"
-
-#include <mutex>
+#include "broker/logins/ldap/ldap_servers.h"
+#include "broker/logins/ldap/ldap_socket.h"
 
 struct ldap;
 
 namespace lvt::broker {
 
-struct LdapLibrary;
-
 /// The functions fail with `io` if another connection or server may do better.
 class LdapConnection final : public Directory {
 public:
-    /// The arguments must outlive it.
-    LdapConnection(const LdapLibrary& library, const LdapSettings& settings)
-        : library_(library), settings_(settings) {}
+    /// `servers` must outlive it.
+    explicit LdapConnection(LdapServers& servers)
+        : servers_(servers), library_(servers.library()) {}
     ~LdapConnection() override { close(); }
     LdapConnection(const LdapConnection&) = delete;
     LdapConnection& operator=(const LdapConnection&) = delete;
 
-    /// `timeout` applies to each step, also to those of later calls.
-    [[nodiscard]] Result<void> open(const std::string& host, Milliseconds timeout);
+    /// All later calls together may take this long.
+    void set_timeout(Milliseconds timeout) { socket_.set_timeout(timeout); }
+    /// `address` is one of `host`. A failure must be followed by close().
+    [[nodiscard]] Result<void> open(const std::string& host, const ServerAddress& address);
     bool is_open() const { return handle_ != nullptr; }
     void close();
     /// Makes the current call and all later ones fail. Any thread may call it.
-    void interrupt();
+    void interrupt() { socket_.interrupt(); }
 
-    /// Returns false if the server rejects the credentials.
+    /// Returns false if the server rejects the credentials or the account. It fails with
+    /// `unsupported` if the server is unwilling, which may be due to itself or to a locked account.
     [[nodiscard]] Result<bool> bind(const LdapIdentity& identity);
     Result<SearchResult> search(const DirectorySearch& search) override;
 
 private:
-    Result<void> connect(const std::string& host, Milliseconds timeout);
-    Result<void> start_tls();
+    struct SocketLayer;
+    struct Response;
+
+    /// `sent` is the code of the call that has sent the request with this ID.
+    Response receive(int sent, int id, int type);
+    Result<void> start_tls(const std::string& host);
     Error failure(ByteView step, int code) const;
 
+    LdapServers& servers_;
     const LdapLibrary& library_;
-    const LdapSettings& settings_;
+    LdapSocket socket_;
     ::ldap* handle_ = nullptr;
-    /// It guards the two members below.
-    std::mutex mutex_;
-    /// libldap has a duplicate of it, which it may close at any time.
-    int socket_ = -1;
-    bool is_interrupted_ = false;
+    /// libldap reports every failure of the socket with one code, so this keeps the reason.
+    std::string socket_failure_;
 };
 
 }  // namespace lvt::broker

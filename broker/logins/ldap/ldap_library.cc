@@ -25,10 +25,12 @@ Result<LdapLibrary> load_ldap_library() {
     find("ldap_unbind_ext", library.unbind_ext);
     find("ldap_get_option", library.get_option);
     find("ldap_set_option", library.set_option);
-    find("ldap_install_tls", library.install_tls);
-    find("ldap_start_tls_s", library.start_tls_s);
-    find("ldap_sasl_bind_s", library.sasl_bind_s);
-    find("ldap_search_ext_s", library.search_ext_s);
+    find("ber_sockbuf_add_io", library.sockbuf_add_io);
+    find("ldap_extended_operation", library.extended_operation);
+    find("ldap_sasl_bind", library.sasl_bind);
+    find("ldap_search_ext", library.search_ext);
+    find("ldap_result", library.result);
+    find("ldap_parse_result", library.parse_result);
     find("ldap_first_entry", library.first_entry);
     find("ldap_next_entry", library.next_entry);
     find("ldap_get_dn", library.get_dn);
@@ -42,8 +44,6 @@ Result<LdapLibrary> load_ldap_library() {
     char* file = nullptr;
     library.get_option(nullptr, LDAP_OPT_X_TLS_CACERTFILE, static_cast<void*>(&file));
     library.system_ca_file = library.take_string(file);
-    if (library.system_ca_file.empty())
-        library.system_ca_file = "/etc/ssl/certs/ca-certificates.crt";
     return library;
 }
 

@@ -14,10 +14,12 @@ struct LdapLibrary {
     decltype(&::ldap_unbind_ext) unbind_ext = nullptr;
     decltype(&::ldap_get_option) get_option = nullptr;
     decltype(&::ldap_set_option) set_option = nullptr;
-    decltype(&::ldap_install_tls) install_tls = nullptr;
-    decltype(&::ldap_start_tls_s) start_tls_s = nullptr;
-    decltype(&::ldap_sasl_bind_s) sasl_bind_s = nullptr;
-    decltype(&::ldap_search_ext_s) search_ext_s = nullptr;
+    decltype(&::ber_sockbuf_add_io) sockbuf_add_io = nullptr;
+    decltype(&::ldap_extended_operation) extended_operation = nullptr;
+    decltype(&::ldap_sasl_bind) sasl_bind = nullptr;
+    decltype(&::ldap_search_ext) search_ext = nullptr;
+    decltype(&::ldap_result) result = nullptr;
+    decltype(&::ldap_parse_result) parse_result = nullptr;
     decltype(&::ldap_first_entry) first_entry = nullptr;
     decltype(&::ldap_next_entry) next_entry = nullptr;
     decltype(&::ldap_get_dn) get_dn = nullptr;
@@ -27,7 +29,7 @@ struct LdapLibrary {
     decltype(&::ldap_memfree) memfree = nullptr;
     decltype(&::ldap_err2string) err2string = nullptr;
 
-    /// This file has the authorities that the system trusts for LDAP.
+    /// ldap.conf names this file of authorities. If it is empty, those of OpenSSL are trusted.
     std::string system_ca_file;
 
     /// Returns a string that libldap has allocated, and frees it. `text` may be null.

@@ -27,6 +27,7 @@ constexpr ByteView kBranchVariables[] = {
     "name",
     "permission",
     "routing_key",
+    "client_id",
     "ad_domain",
     "ad_user"};
 
@@ -140,6 +141,12 @@ Result<ErlangTerm> parse_query_term(ByteView text) {
 bool LdapQuery::contains(Kind wanted) const {
     return kind == wanted ||
            std::ranges::any_of(parts, [wanted](const auto& one) { return one.contains(wanted); });
+}
+
+std::set<ByteView> LdapQuery::variables() const {
+    std::set<ByteView> names = kind == Kind::branch ? std::set<ByteView>{name} : variables_in(text);
+    for (const LdapQuery& part : parts) names.merge(part.variables());
+    return names;
 }
 
 Result<LdapQuery> parse_ldap_query(ByteView text) {

@@ -3,6 +3,7 @@
 
 #include "broker/logins/ldap/directory.h"
 
+#include <set>
 #include <utility>
 
 namespace lvt::broker {
@@ -37,6 +38,8 @@ struct LdapQuery {
     std::vector<LdapQuery> parts = {};
 
     [[nodiscard]] bool contains(Kind wanted) const;
+    /// Returns the names of the variables that it uses at any depth. They are views of the query.
+    [[nodiscard]] std::set<ByteView> variables() const;
 };
 
 using TagQueries = std::vector<std::pair<Bytes, LdapQuery>>;

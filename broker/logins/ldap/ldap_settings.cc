@@ -1,13 +1,16 @@
 #include "broker/logins/ldap/ldap_settings.h"
 
 #include "broker/logins/ldap/ldap_text.h"
-#include "broker/logins/setting_reader.h"
+
+#include <fmt/format.h>
+#include <openssl/prov_ssl.h>
 
 namespace lvt::broker {
 
 namespace {
 
 constexpr std::int64_t kLdapConnectionsMax = 1024;
+constexpr Milliseconds kLdapIdleTimeoutMax{INT32_MAX};
 
 /// RabbitMQ writes `none` for a key that is not set.
 Bytes optional_text(SettingReader& reader, const std::string& name) {
@@ -27,6 +30,22 @@ std::optional<LdapIdentity> read_identity(SettingReader& reader, const std::stri
     return identity;
 }
 
+void read_tls_versions(SettingReader& reader, BackendTls& out) {
+    constexpr std::pair<ByteView, int> kVersions[] = {
+        {"tlsv1", TLS1_VERSION},
+        {"tlsv1.1", TLS1_1_VERSION},
+        {"tlsv1.2", TLS1_2_VERSION},
+        {"tlsv1.3", TLS1_3_VERSION}};
+    const std::vector<std::string> names = reader.list("ssl_options.versions");
+    for (const auto& [name, number] : kVersions) {
+        if (std::ranges::count(names, name) == 0) continue;
+        if (out.version_min == 0) out.version_min = number;
+        out.version_max = number;
+    }
+    if (!names.empty() && out.version_min == 0)
+        reader.warn("ssl_options.versions", "it names none of tlsv1, tlsv1.1, tlsv1.2 and tlsv1.3");
+}
+
 void read_ldap_servers(SettingReader& reader, LdapSettings& out) {
     out.servers = reader.list("servers");
     if (out.servers.empty()) reader.reject("servers.1", "expected the name of a server");
@@ -42,17 +61,18 @@ void read_ldap_servers(SettingReader& reader, LdapSettings& out) {
         kLdapConnectionsMax,
         static_cast<std::int64_t>(out.connections_max)));
     out.timeout = reader.timeout("timeout", out.timeout);
-    out.idle_timeout = reader.timeout("idle_timeout", out.idle_timeout);
+    out.idle_timeout =
+        reader.text("idle_timeout") == "infinity"
+            ? kLdapIdleTimeoutMax
+            : Milliseconds(reader.integer(
+                  "idle_timeout", 0, kLdapIdleTimeoutMax.count(), out.idle_timeout.count()));
     const bool uses_tls = reader.flag("use_ssl", false);
     const bool starts_tls = reader.flag("use_starttls", false);
     if (!uses_tls && !starts_tls) return;
     if (uses_tls && starts_tls) reader.reject("use_starttls", "it contradicts use_ssl");
     out.security = uses_tls ? LdapSettings::Security::tls : LdapSettings::Security::start_tls;
     out.tls = reader.tls();
-    if (!out.tls.key_password.empty())
-        reader.reject("ssl_options.password", "libldap needs a key without a password");
-    if (out.tls.verify_peer && !out.tls.verify_host)
-        reader.reject("ssl_options.sni", "libldap cannot verify a certificate without its name");
+    read_tls_versions(reader, out.tls);
 }
 
 template <class Query>
@@ -63,6 +83,36 @@ void read_query(
     Result<Query> query = parse(*text);
     if (query.has_error()) return reader.reject(name, query.error().message);
     out = std::move(*query);
+}
+
+/// Warns of the variables that have no value in this query. `names` are those that have one,
+/// besides the user's.
+void check_variables(
+    SettingReader& reader, const std::string& key, const LdapQuery& query, std::set<ByteView> names,
+    LdapSettings& out) {
+    names.insert({"username", "user_dn", "ad_domain", "ad_user", "client_id"});
+    for (const ByteView name : query.variables()) {
+        out.uses_client_id = out.uses_client_id || name == "client_id";
+        if (names.contains(name)) continue;
+        reader.warn(key, fmt::format("{} is no variable here, so its rule grants nothing", name));
+    }
+}
+
+void read_queries(SettingReader& reader, LdapSettings& out) {
+    const auto read = [&](const std::string& key, LdapQuery& query, std::set<ByteView> names) {
+        read_query(reader, key, parse_ldap_query, query);
+        check_variables(reader, key, query, std::move(names), out);
+    };
+    read("queries.vhost_access", out.vhost_query, {"vhost"});
+    read(
+        "queries.resource_access", out.resource_query, {"vhost", "resource", "name", "permission"});
+    read(
+        "queries.topic_access",
+        out.topic_query,
+        {"vhost", "resource", "name", "permission", "routing_key"});
+    read_query(reader, "queries.tags", parse_tag_queries, out.tag_queries);
+    for (const auto& [tag, query] : out.tag_queries)
+        check_variables(reader, "queries.tags", query, {}, out);
 }
 
 bool uses_nested_groups(const LdapSettings& settings) {
@@ -76,8 +126,8 @@ bool uses_nested_groups(const LdapSettings& settings) {
 
 }  // namespace
 
-Result<LdapSettings> read_ldap_settings(const BackendContext& context) {
-    SettingReader reader(context.settings, "auth_ldap.");
+Result<LdapSettings> read_ldap_settings(const SettingSource& source) {
+    SettingReader reader(source, "auth_ldap.");
     LdapSettings out;
     read_ldap_servers(reader, out);
     out.user_dn_pattern = reader.text("user_dn_pattern", "${username}");
@@ -95,15 +145,10 @@ Result<LdapSettings> read_ldap_settings(const BackendContext& context) {
         out.lookup_bind = read_identity(reader, "dn_lookup_bind");
     }
     out.other_bind = read_identity(reader, "other_bind");
-    read_query(reader, "queries.vhost_access", parse_ldap_query, out.vhost_query);
-    read_query(reader, "queries.resource_access", parse_ldap_query, out.resource_query);
-    read_query(reader, "queries.topic_access", parse_ldap_query, out.topic_query);
-    read_query(reader, "queries.tags", parse_tag_queries, out.tag_queries);
+    read_queries(reader, out);
     if (out.group_base.empty() && uses_nested_groups(out))
         reader.reject("group_lookup_base", "in_group_nested needs it, or dn_lookup_base");
-    // An ignored query would grant everything, so a misspelt key is a mistake.
-    reader.reject_unread("quer");
-    LVT_TRY(reader.finish(context.log));
+    LVT_TRY(reader.finish());
     return out;
 }
 

@@ -1,8 +1,8 @@
 // LdapSettings holds the keys auth_ldap.*.
 #pragma once
 
-#include "broker/logins/backend_context.h"
 #include "broker/logins/ldap/ldap_query.h"
+#include "broker/logins/setting_reader.h"
 
 namespace lvt::broker {
 
@@ -20,11 +20,11 @@ struct LdapSettings {
     std::vector<std::string> servers;
     std::uint16_t port = 389;
     Security security = Security::none;
-    WebTls tls;
+    BackendTls tls;
     std::size_t connections_max = 64;
-    /// This limits a whole login or permission check, on all servers together.
+    /// This limits a whole login or permission check, on each server.
     Milliseconds timeout{5000};
-    /// A connection that was unused for this long is replaced.
+    /// A connection that was unused for this long is closed.
     Milliseconds idle_timeout{300'000};
 
     Bytes user_dn_pattern;
@@ -41,9 +41,11 @@ struct LdapSettings {
     LdapQuery resource_query;
     LdapQuery topic_query;
     TagQueries tag_queries;
+    /// One of the queries has the variable client_id.
+    bool uses_client_id = false;
 };
 
 /// It fails with `invalid`, and names the key.
-[[nodiscard]] Result<LdapSettings> read_ldap_settings(const BackendContext& context);
+[[nodiscard]] Result<LdapSettings> read_ldap_settings(const SettingSource& source);
 
 }  // namespace lvt::broker

@@ -63,6 +63,19 @@ LdapVariables variables_of_user(ByteView user) {
     return variables;
 }
 
+bool is_caseless_variable(ByteView name) { return name == "ad_domain" || name == "ad_user"; }
+
+std::set<ByteView> variables_in(ByteView pattern) {
+    std::set<ByteView> names;
+    for (;;) {
+        const std::size_t begin = pattern.find("${");
+        const std::size_t end = pattern.find('}', begin);
+        if (end == ByteView::npos) return names;
+        names.insert(pattern.substr(begin + 2, end - begin - 2));
+        pattern.remove_prefix(end + 1);
+    }
+}
+
 Bytes filled_text(ByteView pattern, const LdapVariables& variables) {
     return filled_pattern(pattern, variables, [](ByteView, const Bytes& value) { return value; });
 }
@@ -75,8 +88,9 @@ Bytes filled_dn(ByteView pattern, const LdapVariables& variables) {
 }
 
 Bytes filled_regex(ByteView pattern, const LdapVariables& variables) {
-    return filled_pattern(pattern, variables, [](ByteView, const Bytes& value) {
-        return hex_escaped(value, "\\^$.|?*+()[]{}-# ", "\\x");
+    return filled_pattern(pattern, variables, [](ByteView name, const Bytes& value) {
+        const Bytes literal = hex_escaped(value, "\\^$.|?*+()[]{}-# ", "\\x");
+        return is_caseless_variable(name) ? "(?i:" + literal + ")" : literal;
     });
 }
 

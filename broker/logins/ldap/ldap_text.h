@@ -5,6 +5,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 namespace lvt::broker {
@@ -13,6 +14,12 @@ using LdapVariables = std::map<Bytes, Bytes, std::less<>>;
 
 /// Returns `username`, and for a name like DOMAIN\user also `ad_domain` and `ad_user`.
 [[nodiscard]] LdapVariables variables_of_user(ByteView user);
+
+/// Returns true for the user's name and its parts. A directory ignores their case, and so must a
+/// rule, which may spell them in another way.
+[[nodiscard]] bool is_caseless_variable(ByteView name);
+/// Returns each NAME of a ${NAME}, as a view of the pattern.
+[[nodiscard]] std::set<ByteView> variables_in(ByteView pattern);
 
 /// Replaces each ${NAME} with its value. Unknown variables stay, and values are not searched.
 [[nodiscard]] Bytes filled_text(ByteView pattern, const LdapVariables& variables);

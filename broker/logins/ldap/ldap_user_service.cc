@@ -7,27 +7,31 @@
 
 #include <fmt/format.h>
 
-#include <atomic>
-
 namespace lvt::broker {
 
 namespace {
 
-/// The pool reports the timeout of a single server, so the connection's own comes this much later.
-constexpr Milliseconds kLdapTimeoutMargin{1000};
-
-/// All connections of the backend share this.
-struct LdapServers {
-    LdapServers(const LdapLibrary& loaded, LdapSettings given)
-        : library(loaded), settings(std::move(given)) {}
-
-    const LdapLibrary& library;
-    const LdapSettings settings;
-    /// This server has replied last, so new connections try it first.
-    std::atomic<std::size_t> preferred = 0;
-};
+/// A request ends at the latest when it has had the time for this many addresses of each server.
+constexpr std::int64_t kAddressesPerServerMax = 8;
 
 ServiceReply ldap_refusal(Bytes reason) { return {ServiceReply::Verdict::deny, std::move(reason)}; }
+
+ServiceReply local_refusal(Bytes reason) {
+    return {.verdict = ServiceReply::Verdict::deny, .reason = std::move(reason), .is_local = true};
+}
+
+/// Collects why the servers have not decided a request.
+struct LdapFailures {
+    Bytes reasons;
+    /// If one server is unwilling to bind a user and no other does it, the account is locked.
+    bool is_any_unwilling = false;
+
+    void add(ByteView host, const Error& error) {
+        reasons += fmt::format("{}{}: {}", reasons.empty() ? "" : ", ", host, error.message);
+        is_any_unwilling |= error.kind == ErrorKind::unsupported;
+    }
+    bool ends_with_timeout() const { return reasons.ends_with(kServiceTimeout); }
+};
 
 const LdapQuery& query_for(const LdapSettings& settings, const AccessQuestion& question) {
     if (question.kind == AccessQuestion::Kind::vhost) return settings.vhost_query;
@@ -37,22 +41,21 @@ const LdapQuery& query_for(const LdapSettings& settings, const AccessQuestion& q
 
 LdapVariables variables_of_account(const Account& account) {
     LdapVariables variables = variables_of_user(account.user);
-    variables["user_dn"] = account.dn;
+    if (!account.dn.empty()) variables["user_dn"] = account.dn;
+    if (!account.client_id.empty()) variables["client_id"] = account.client_id;
     return variables;
 }
 
 class LdapServiceConnection final : public ServiceConnection {
 public:
     explicit LdapServiceConnection(std::shared_ptr<LdapServers> servers)
-        : servers_(std::move(servers)),
-          settings_(servers_->settings),
-          connection_(servers_->library, settings_) {}
+        : servers_(std::move(servers)), settings_(servers_->settings()), connection_(*servers_) {}
 
     ServiceReply log_in(const Account& claimed) override {
         if (claimed.user.empty() || !is_log_text(claimed.user, kLogLineMax))
-            return ldap_refusal("the name is empty, too long or has control characters");
+            return local_refusal("the name is empty, too long or has control characters");
         if (claimed.password.empty() && !settings_.other_bind)
-            return ldap_refusal("a login without a password needs auth_ldap.other_bind");
+            return local_refusal("a login without a password needs auth_ldap.other_bind");
         return on_any_server([&] { return try_login(claimed); });
     }
 
@@ -63,44 +66,69 @@ public:
     void interrupt() override { connection_.interrupt(); }
 
 private:
-    /// Tries the open connection, which the server may have closed, and then each server once.
-    ServiceReply on_any_server(const std::function<Result<ServiceReply>()>& attempt) {
-        const Milliseconds now = clock_.now().monotonic;
-        if (now - std::exchange(last_use_, now) > settings_.idle_timeout) connection_.close();
-        const std::size_t count = settings_.servers.size();
-        const Milliseconds timeout =
-            count == 1 ? settings_.timeout + kLdapTimeoutMargin
-                       : settings_.timeout / static_cast<int>(count + 1) + Milliseconds(1);
-        Bytes reasons;
-        // The server of a failed connection comes last.
-        std::size_t next = connection_.is_open() ? server_ + 1 : servers_->preferred.load();
-        for (std::size_t opened = 0; connection_.is_open() || opened < count;) {
-            Result<void> ready;
-            if (!connection_.is_open()) {
-                server_ = next++ % count;
-                ++opened;
-                ready = connection_.open(settings_.servers[server_], timeout);
-            }
-            Result<ServiceReply> reply = ready.has_value() ? attempt() : ready.error();
-            if (reply.has_value()) {
-                servers_->preferred = server_;
-                return std::move(*reply);
-            }
-            connection_.close();
-            if (opened == 0 && reply.error().kind == ErrorKind::io) continue;
-            reasons += fmt::format(
-                "{}{}: {}",
-                reasons.empty() ? "" : ", ",
-                settings_.servers[server_],
-                reply.error().message);
-            if (reply.error().kind != ErrorKind::io) break;
+    using Attempt = std::function<Result<ServiceReply>()>;
+    struct Server {
+        std::string host;
+        ServerAddress address;
+    };
+
+    /// Tries the open connection, which the server may have closed, and then each address of each
+    /// server once. The silent ones come last.
+    ServiceReply on_any_server(const Attempt& attempt) {
+        LdapFailures failures;
+        std::string timed_out;
+        if (connection_.is_open() && !servers_->is_silent(server_.address.text)) {
+            if (auto reply = on_server(server_, attempt, failures)) return std::move(*reply);
+            if (failures.ends_with_timeout())
+                timed_out = server_.address.text;
+            else
+                failures = {};
         }
-        return {ServiceReply::Verdict::error, reasons};
+        connection_.close();
+        std::vector<Server> silent;
+        for (const std::string& host : settings_.servers) {
+            const auto addresses = resolve_server(host, settings_.port);
+            if (addresses.has_error()) {
+                failures.add(host, addresses.error());
+                continue;
+            }
+            for (const ServerAddress& address : *addresses) {
+                if (address.text == timed_out) continue;
+                if (servers_->is_silent(address.text))
+                    silent.push_back({host, address});
+                else if (auto reply = on_server({host, address}, attempt, failures))
+                    return std::move(*reply);
+            }
+        }
+        for (const Server& server : silent)
+            if (auto reply = on_server(server, attempt, failures)) return std::move(*reply);
+        if (failures.is_any_unwilling) return ldap_refusal(failures.reasons);
+        const bool is_timeout = settings_.servers.size() == 1 && failures.ends_with_timeout();
+        return {
+            ServiceReply::Verdict::error, is_timeout ? Bytes(kServiceTimeout) : failures.reasons};
+    }
+
+    /// Returns nothing, and adds to `failures`, after an error. Another server may do better.
+    std::optional<ServiceReply> on_server(
+        const Server& server, const Attempt& attempt, LdapFailures& failures) {
+        server_ = server;
+        connection_.set_timeout(settings_.timeout);
+        servers_->note_request(server.address.text);
+        Result<void> ready;
+        if (!connection_.is_open()) ready = connection_.open(server.host, server.address);
+        Result<ServiceReply> reply = ready.has_value() ? attempt() : ready.error();
+        if (reply.has_value() || reply.error().kind != ErrorKind::io)
+            servers_->note_answer(server.address.text);
+        if (reply.has_value()) return std::move(*reply);
+        connection_.close();
+        failures.add(server.host, reply.error());
+        return std::nullopt;
     }
 
     Result<void> bind_as_configured(const LdapIdentity& identity, ByteView key) {
         const Result<bool> is_bound = connection_.bind(identity);
-        if (is_bound.has_error()) return is_bound.error();
+        // An unwilling server says nothing about the user here.
+        if (is_bound.has_error()) return Error{ErrorKind::io, is_bound.error().message};
         if (*is_bound) return {};
         return Error{ErrorKind::invalid, fmt::format("the server rejects auth_ldap.{}", key)};
     }
@@ -116,13 +144,24 @@ private:
                 equality_filter(attribute, filled_text(settings_.user_dn_pattern, variables)),
                 attribute};
         const Result<SearchResult> found = connection_.search(search);
-        if (found.has_error()) return found.error();
-        if (!*found || (*found)->size() != 1) return std::optional<DirectoryEntry>();
+        // A directory may allow only binds. Without a lookup, the entry only spells the name.
+        if (found.has_error() && (!attribute.empty() || found.error().kind == ErrorKind::io))
+            return found.error();
+        if (found.has_error() || !*found || (*found)->size() != 1)
+            return std::optional<DirectoryEntry>();
         DirectoryEntry entry = (*found)->front();
         if (attribute.empty())
             entry.values = {unescaped_dn(entry.dn.substr(entry.dn.find('=') + 1)), entry.dn};
         if (settings_.user_dn_pattern.find("${username}") == Bytes::npos) entry.values.clear();
         return std::optional(std::move(entry));
+    }
+
+    /// Returns the DN of a user whose entry is not found. After a lookup it is unknown, and empty.
+    Bytes assumed_dn(const LdapVariables& variables) const {
+        const Bytes& pattern = settings_.user_dn_pattern;
+        const bool is_known =
+            settings_.lookup_attribute.empty() || pattern.find('=') != Bytes::npos;
+        return is_known ? filled_dn(pattern, variables) : Bytes();
     }
 
     Result<ServiceReply> try_login(const Account& claimed) {
@@ -146,13 +185,16 @@ private:
         }
         if (!*entry) entry = find_entry(variables);
         if (entry.has_error()) return entry.error();
-        const DirectoryEntry found =
-            entry->value_or(DirectoryEntry{filled_dn(settings_.user_dn_pattern, variables), {}});
+        const DirectoryEntry found = entry->value_or(DirectoryEntry{assumed_dn(variables), {}});
         const std::optional<Bytes> name = canonical_name(claimed.user, found.values);
         if (!name) return ldap_refusal("the directory does not confirm this spelling of the name");
         if (!is_proved && settings_.other_bind)
             LVT_TRY(bind_as_configured(*settings_.other_bind, "other_bind"));
-        return with_tags({.user = *name, .dn = found.dn, .bind_name = std::move(bind_name)});
+        return with_tags(
+            {.user = *name,
+             .dn = found.dn,
+             .bind_name = std::move(bind_name),
+             .client_id = claimed.client_id});
     }
 
     Result<ServiceReply> with_tags(Account account) {
@@ -180,8 +222,11 @@ private:
             variables["name"] = question.name;
             variables["permission"] = right_name(question.right);
         }
-        if (question.kind == AccessQuestion::Kind::topic)
+        if (question.kind == AccessQuestion::Kind::topic) {
             variables["routing_key"] = question.routing_key;
+            if (question.right == Right::read && has_wildcard_word(account.client_id))
+                variables.erase("client_id");
+        }
         QueryEvaluator evaluator(connection_, std::move(variables), settings_.group_base);
         const auto truth = evaluator.evaluate(query_for(settings_, question));
         if (truth.has_error()) return truth.error();
@@ -191,33 +236,39 @@ private:
 
     const std::shared_ptr<LdapServers> servers_;
     const LdapSettings& settings_;
-    /// A thread that is left behind at a stop may outlive the node's clock.
-    SystemClock clock_;
     LdapConnection connection_;
-    std::size_t server_ = 0;
-    Milliseconds last_use_{0};
+    /// The connection, if it is open, leads to this server.
+    Server server_;
 };
 
 }  // namespace
 
-Result<UserService> make_ldap_user_service(const BackendContext& context) {
-    Result<LdapSettings> settings = read_ldap_settings(context);
-    if (settings.has_error()) return settings.error();
+Result<UserService> make_ldap_user_service(const SettingSource& source) {
+    Result<LdapSettings> given = read_ldap_settings(source);
+    if (given.has_error()) return given.error();
     const Result<const LdapLibrary*> library = ldap_library();
     if (library.has_error())
         return Error{ErrorKind::invalid, "auth_backends: ldap: " + library.error().message};
-    const auto servers = std::make_shared<LdapServers>(**library, std::move(*settings));
-    return UserService{
-        "ldap",
-        [servers] { return std::make_shared<LdapServiceConnection>(servers); },
-        servers->settings.connections_max,
-        servers->settings.timeout,
-        !servers->settings.other_bind,
-        [servers](const AccessQuestion& question) {
-            const LdapQuery& query = query_for(servers->settings, question);
-            const bool is_constant = query.kind == LdapQuery::Kind::constant;
-            return is_constant ? std::optional(query.constant) : std::nullopt;
-        }};
+    const auto servers = std::make_shared<LdapServers>(**library, std::move(*given));
+    const LdapSettings& settings = servers->settings();
+    UserService service{
+        .name = "ldap",
+        .connect = [servers] { return std::make_shared<LdapServiceConnection>(servers); },
+        .connections_max = settings.connections_max,
+        .timeout = settings.timeout,
+        .idle_timeout = settings.idle_timeout,
+        .needs_client_id = settings.uses_client_id,
+        .needs_password = !settings.other_bind,
+        .attempts_max = kAddressesPerServerMax * std::ssize(settings.servers)};
+    service.constant_answer = [servers](const AccessQuestion& question) {
+        const LdapQuery& query = query_for(servers->settings(), question);
+        return query.kind == LdapQuery::Kind::constant ? std::optional(query.constant)
+                                                       : std::nullopt;
+    };
+    if (settings.security == LdapSettings::Security::none) return service;
+    if (const auto loaded = servers->tls().get(); loaded.has_error())
+        service.fault = loaded.error().message;
+    return service;
 }
 
 }  // namespace lvt::broker

@@ -1,6 +1,7 @@
 #include "broker/logins/ldap/query_evaluator.h"
 
 #include "broker/auth/regex.h"
+#include "protocol/base/text.h"
 
 #include <algorithm>
 #include <deque>
@@ -16,18 +17,39 @@ Truth truth_of(bool value) { return value ? Truth::yes : Truth::no; }
 
 Truth matches_any(ByteView pattern, const std::vector<Bytes>& subjects) {
     const Result<Regex> regex = Regex::parse(pattern);
-    if (regex.has_error()) return Truth::undefined;
+    if (regex.has_error()) return Truth::unknown;
     for (const Bytes& subject : subjects) {
         const std::optional<bool> found = regex->find_in(subject);
-        if (found != false) return found ? Truth::yes : Truth::undefined;
+        if (found != false) return found ? Truth::yes : Truth::unknown;
     }
     return Truth::no;
+}
+
+Truth equals_any(ByteView wanted, const std::vector<Bytes>& values, bool ignores_case) {
+    return truth_of(std::ranges::any_of(values, [&](const Bytes& one) {
+        return ignores_case ? equal_ignoring_case(one, wanted) : one == wanted;
+    }));
+}
+
+bool is_caseless(const LdapQuery& operand) {
+    return operand.kind == LdapQuery::Kind::string &&
+           std::ranges::any_of(operand.variables(), is_caseless_variable);
+}
+
+/// A rule may name a user in another spelling than the directory's. But virtual hosts and queues
+/// that differ in case are different objects.
+bool names_the_user(const LdapQuery& one, const LdapQuery& other) {
+    return one.kind == LdapQuery::Kind::string && one.text == "${username}" &&
+           other.kind == LdapQuery::Kind::string && other.variables().empty();
 }
 
 }  // namespace
 
 Result<Truth> QueryEvaluator::evaluate(const LdapQuery& query) {
     using Kind = LdapQuery::Kind;
+    const bool is_compound = query.kind == Kind::choice || query.kind == Kind::negation ||
+                             query.kind == Kind::all || query.kind == Kind::any;
+    if (!is_compound && lacks_variable(query)) return Truth::unknown;
     switch (query.kind) {
         case Kind::constant:
             return truth_of(query.constant);
@@ -44,7 +66,7 @@ Result<Truth> QueryEvaluator::evaluate(const LdapQuery& query) {
             return choose(query);
         case Kind::negation: {
             Result<Truth> inner = evaluate(query.parts[0]);
-            if (inner.has_error() || *inner == Truth::undefined) return inner;
+            if (inner.has_error() || (*inner != Truth::yes && *inner != Truth::no)) return inner;
             return truth_of(*inner == Truth::no);
         }
         case Kind::all:
@@ -59,6 +81,14 @@ Result<Truth> QueryEvaluator::evaluate(const LdapQuery& query) {
             break;
     }
     return Truth::undefined;
+}
+
+bool QueryEvaluator::lacks_variable(const LdapQuery& query) const {
+    using Kind = LdapQuery::Kind;
+    std::set<ByteView> names = query.variables();
+    if (query.kind == Kind::in_group || query.kind == Kind::in_group_nested)
+        names.insert("user_dn");
+    return !std::ranges::all_of(names, [this](ByteView name) { return variables_.contains(name); });
 }
 
 Result<Truth> QueryEvaluator::has_entry(const DirectorySearch& search) {
@@ -88,8 +118,10 @@ Result<Truth> QueryEvaluator::is_nested_member(const LdapQuery& query) {
 Result<Truth> QueryEvaluator::choose(const LdapQuery& query) {
     for (const LdapQuery& branch : query.parts) {
         const auto found = variables_.find(branch.name);
-        if (found == variables_.end()) break;
-        if (found->second == branch.text) return evaluate(branch.parts[0]);
+        if (found == variables_.end()) return Truth::unknown;
+        const bool ignores_case = branch.name == "username" || is_caseless_variable(branch.name);
+        if (equals_any(branch.text, {found->second}, ignores_case) == Truth::yes)
+            return evaluate(branch.parts[0]);
     }
     return Truth::undefined;
 }
@@ -97,14 +129,15 @@ Result<Truth> QueryEvaluator::choose(const LdapQuery& query) {
 /// As in RabbitMQ, an undefined part counts as false, unless it is the last one.
 Result<Truth> QueryEvaluator::combine(const LdapQuery& query) {
     const bool needs_all = query.kind == LdapQuery::Kind::all;
-    Truth last = truth_of(needs_all);
+    Truth result = truth_of(needs_all);
     for (const LdapQuery& part : query.parts) {
-        if ((last == Truth::yes) != needs_all) return truth_of(!needs_all);
         Result<Truth> next = evaluate(part);
         if (next.has_error()) return next;
-        last = *next;
+        const bool decides = *next != Truth::unknown && (*next == Truth::yes) != needs_all;
+        if (decides) return &part == &query.parts.back() ? *next : truth_of(!needs_all);
+        if (result != Truth::unknown) result = *next;
     }
-    return last;
+    return result;
 }
 
 Result<Truth> QueryEvaluator::compare(const LdapQuery& query) {
@@ -113,9 +146,14 @@ Result<Truth> QueryEvaluator::compare(const LdapQuery& query) {
     if (left.has_error()) return left.error();
     const Result<std::vector<Bytes>> right = strings(query.parts[1], is_match);
     if (right.has_error()) return right.error();
+    const LdapQuery& first = query.parts[0];
+    const LdapQuery& second = query.parts[1];
+    const bool ignores_case =
+        is_caseless(first) || (!is_match && (is_caseless(second) || names_the_user(first, second) ||
+                                             names_the_user(second, first)));
     for (const Bytes& one : *right) {
-        const Truth truth =
-            is_match ? matches_any(one, *left) : truth_of(std::ranges::count(*left, one) > 0);
+        const Truth truth = is_match ? matches_any(ignores_case ? "(?i)" + one : one, *left)
+                                     : equals_any(one, *left, ignores_case);
         if (truth != Truth::no) return truth;
     }
     return Truth::no;

@@ -8,11 +8,18 @@ namespace lvt::broker {
 
 class QueryEvaluator {
 public:
-    /// A query is `undefined` if it names a missing entry, or if no branch of a `for` applies. That
-    /// grants nothing, and neither does its negation.
-    enum class Truth : std::uint8_t { no, yes, undefined };
+    enum class Truth : std::uint8_t {
+        no,
+        yes,
+        /// The query names a missing entry, or no branch of a `for` applies. That grants nothing,
+        /// and neither does its direct negation.
+        undefined,
+        /// The query needs a variable without a value, or cannot be decided. That grants nothing
+        /// at any depth, but the other parts of an `and` or `or` may decide without it.
+        unknown,
+    };
 
-    /// `variables` must have `user_dn`. Nested groups are searched below `group_base`.
+    /// Nested groups are searched below `group_base`.
     QueryEvaluator(Directory& directory, LdapVariables variables, Bytes group_base)
         : directory_(directory),
           variables_(std::move(variables)),
@@ -22,6 +29,7 @@ public:
     [[nodiscard]] Result<Truth> evaluate(const LdapQuery& query);
 
 private:
+    bool lacks_variable(const LdapQuery& query) const;
     Result<Truth> has_entry(const DirectorySearch& search);
     Result<Truth> is_nested_member(const LdapQuery& query);
     Result<Truth> choose(const LdapQuery& query);

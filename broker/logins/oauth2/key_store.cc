@@ -13,6 +13,9 @@ namespace {
 
 /// For this time after a failed fetch, logins with known keys do not wait for the provider.
 constexpr Milliseconds kOutageMemory{300'000};
+/// A waiting login is counted with this much besides its token.
+constexpr std::size_t kWaitingLoginBytes = 512;
+constexpr std::size_t kMissingKeysMax = 1000;
 
 }  // namespace
 
@@ -21,23 +24,40 @@ KeyStore::KeyStore(
     Fetch fetch)
     : provider_(provider), max_age_(max_age), clock_(clock), log_(log), fetch_(std::move(fetch)) {}
 
-void KeyStore::find(const Bytes& key_id, Found found) {
-    const bool has_key_set = !provider_.jwks_uri.empty() || !provider_.discovery_url.empty();
+bool KeyStore::has_key_set() const {
+    return !provider_.jwks_uri.empty() || !provider_.discovery_url.empty();
+}
+
+void KeyStore::prefetch() {
+    if (has_key_set() && provider_.keys.empty() && !is_fetching_) start_fetch();
+}
+
+void KeyStore::find(const Bytes& key_id, std::size_t token_bytes, Found found) {
     const bool is_known = fetched_.contains(key_id);
-    if (!has_key_set || provider_.keys.contains(key_id) ||
+    if (!has_key_set() || provider_.keys.contains(key_id) ||
         (is_known && clock_.now().monotonic - fetched_at_ < max_age_))
         return reply(key_id, found);
     const bool joins_late = is_fetching_;
     // After an old failure, the provider may be back and have withdrawn the key.
     const bool is_down = !failure_.empty() && clock_.now().monotonic - failed_at_ < kOutageMemory;
-    if ((!joins_late && !start_fetch()) || (is_known && is_down) || waiting_.size() >= kWaitingMax)
-        return reply(key_id, found);
-    waiting_.push_back({key_id, std::move(found), joins_late});
+    // A key that no fetch has looked for may be the provider's newest.
+    if (!joins_late && !start_fetch(key_id))
+        return reply(key_id, found, !is_known && !missing_.contains(std::hash<Bytes>()(key_id)));
+    if (is_known && is_down) return reply(key_id, found);
+    const std::size_t bytes = kWaitingLoginBytes + token_bytes;
+    if (waiting_bytes_ + bytes > kWaitingBytesMax) return reply(key_id, found, true);
+    wait({key_id, std::move(found), bytes, joins_late});
 }
 
-bool KeyStore::start_fetch() {
+void KeyStore::wait(Waiting login) {
+    waiting_bytes_ += login.bytes;
+    waiting_.push_back(std::move(login));
+}
+
+bool KeyStore::start_fetch(const Bytes& key_id) {
     const Milliseconds now = clock_.now().monotonic;
-    if (rate_limit_at_ - now > (kFetchBurst - 1) * kFetchInterval) return false;
+    const int burst = kFetchBurst - (missing_.contains(std::hash<Bytes>()(key_id)) ? 1 : 0);
+    if (rate_limit_at_ - now > (burst - 1) * kFetchInterval) return false;
     rate_limit_at_ = std::max(rate_limit_at_, now) + kFetchInterval;
     is_fetching_ = true;
     if (provider_.discovery_url.empty())
@@ -59,7 +79,10 @@ void KeyStore::on_discovery(Result<Bytes> body) {
     if (provider_.discovery_url.starts_with("https:") ? !url.starts_with("https://")
                                                       : !is_safe_key_url(url))
         return fail("its jwks_uri is not an https:// URL");
-    discovered_issuer_ = string_field(*document, "issuer");
+    // AD FS has a second issuer for its access tokens.
+    discovered_issuers_ = {
+        string_field(*document, "issuer"), string_field(*document, "access_token_issuer")};
+    std::erase(discovered_issuers_, "");
     fetch_key_set(url);
 }
 
@@ -78,22 +101,28 @@ void KeyStore::finish_fetch(Result<SigningKeys> keys) {
         failure_.clear();
         fetched_ = std::move(*keys);
         fetched_at_ = clock_.now().monotonic;
+        for (const auto& [id, key] : fetched_) missing_.erase(std::hash<Bytes>()(id));
     } else {
         if (failure_.empty())
             log_.log(LogLevel::warning, "oauth2: cannot fetch keys: {}", keys.error().message);
         failure_ = keys.error().message;
         failed_at_ = clock_.now().monotonic;
     }
+    waiting_bytes_ = 0;
     for (Waiting& one : std::exchange(waiting_, {})) {
-        const bool retries = one.joined_late && failure_.empty() && !fetched_.contains(one.key_id);
-        if (retries && (is_fetching_ || start_fetch()))
-            waiting_.push_back({std::move(one.key_id), std::move(one.found)});
+        const bool is_missing = failure_.empty() && !fetched_.contains(one.key_id);
+        if (is_missing && !one.joined_late) {
+            if (missing_.size() >= kMissingKeysMax) missing_.clear();
+            missing_.insert(std::hash<Bytes>()(one.key_id));
+        }
+        if (is_missing && one.joined_late && (is_fetching_ || start_fetch(one.key_id)))
+            wait({std::move(one.key_id), std::move(one.found), one.bytes});
         else
             reply(one.key_id, one.found);
     }
 }
 
-void KeyStore::reply(const Bytes& key_id, const Found& found) const {
+void KeyStore::reply(const Bytes& key_id, const Found& found, bool is_turned_away) const {
     const SigningKeys& from = provider_.keys.contains(key_id) ? provider_.keys : fetched_;
     std::vector<const SigningKey*> keys;
     for (auto [at, end] = from.equal_range(key_id); at != end; ++at) keys.push_back(&at->second);
@@ -101,9 +130,10 @@ void KeyStore::reply(const Bytes& key_id, const Found& found) const {
     std::string why = fmt::format("there is no key '{}'", log_text(key_id));
     if (!failure_.empty())
         why += ": cannot fetch keys: " + failure_;
-    else if (waiting_.size() >= kWaitingMax)
+    else if (is_turned_away)
         why += ": too many logins are waiting for the provider";
-    found(Error{ErrorKind::not_found, std::move(why)});
+    const bool is_absent = failure_.empty() && !is_turned_away;
+    found(Error{is_absent ? ErrorKind::not_found : ErrorKind::io, std::move(why)});
 }
 
 }  // namespace lvt::broker

@@ -1,7 +1,8 @@
 // KeyStore: the keys of one provider, static and fetched. Only the core's thread uses it.
 //
-// It fetches the key set when a token needs a key that is unknown or too old. Logins share a fetch,
-// and the rate of fetches is limited, so that unauthenticated clients cannot overload the provider.
+// It fetches the key set at the start, and when a token needs a key that is unknown or too old.
+// Logins share a fetch, and the rate of fetches is limited, so that unauthenticated clients cannot
+// overload the provider.
 // While the provider is down, the known keys stay valid and their logins do not wait.
 #pragma once
 
@@ -16,38 +17,48 @@ class KeyStore {
 public:
     /// Gets the URL, and calls `done` later with the body of a successful response.
     using Fetch = std::function<void(const std::string& url, std::function<void(Result<Bytes>)>)>;
-    /// The keys are valid during the call. There is at least one, unless it is an error.
+    /// The keys are valid during the call. There is at least one, unless it is an error. That is
+    /// `not_found` if the provider lacks the key, and `io` if the provider could not be asked.
     using Found = std::function<void(Result<std::vector<const SigningKey*>>)>;
 
     /// After a burst of kFetchBurst fetches, there is one in each kFetchInterval.
     static constexpr int kFetchBurst = 5;
     static constexpr Milliseconds kFetchInterval{5000};
-    static constexpr std::size_t kWaitingMax = 1000;
+    /// This limits the tokens of the logins that wait for a fetch.
+    static constexpr std::size_t kWaitingBytesMax = std::size_t{16} * 1024 * 1024;
 
     /// `provider`, `clock` and `log` must outlive it, and it must outlive its fetches.
     KeyStore(
         const OAuthProvider& provider, Milliseconds max_age, const Clock& clock, LogSink& log,
         Fetch fetch);
 
-    /// Calls `found` once, at once or after a fetch.
-    void find(const Bytes& key_id, Found found);
-    /// Returns the issuer that the discovery document names, or an empty string.
-    const std::string& discovered_issuer() const { return discovered_issuer_; }
+    /// Starts a fetch if the provider has a key set, unless it also has static keys.
+    void prefetch();
+    /// Calls `found` once, at once or after a fetch. The caller keeps `token_bytes` until then.
+    void find(const Bytes& key_id, std::size_t token_bytes, Found found);
+    /// Returns the issuers that the discovery document names.
+    const std::vector<std::string>& discovered_issuers() const { return discovered_issuers_; }
+    /// Returns why the last fetch has failed, or an empty string.
+    const std::string& failure() const { return failure_; }
 
 private:
     struct Waiting {
         Bytes key_id;
         Found found;
+        std::size_t bytes = 0;
         /// The fetch began before the login, so the key may have been published since.
         bool joined_late = false;
     };
 
-    /// Returns false if the rate limit forbids it.
-    bool start_fetch();
+    bool has_key_set() const;
+    void wait(Waiting login);
+    /// Returns false if the rate limit forbids it. A key that an earlier fetch has not found does
+    /// not get the last fetch of a burst, so that stale tokens cannot delay a rotation.
+    bool start_fetch(const Bytes& key_id = {});
     void on_discovery(Result<Bytes> body);
     void fetch_key_set(const std::string& url);
     void finish_fetch(Result<SigningKeys> keys);
-    void reply(const Bytes& key_id, const Found& found) const;
+    void reply(const Bytes& key_id, const Found& found, bool is_turned_away = false) const;
 
     const OAuthProvider& provider_;
     const Milliseconds max_age_;
@@ -55,16 +66,18 @@ private:
     LogSink& log_;
     const Fetch fetch_;
 
-    std::string discovered_issuer_;
+    std::vector<std::string> discovered_issuers_;
     SigningKeys fetched_;
     /// These two times are monotonic. Each fetch moves the second one ahead by kFetchInterval.
     Milliseconds fetched_at_{0};
     Milliseconds rate_limit_at_{0};
     bool is_fetching_ = false;
-    /// It is empty unless the last fetch has failed.
     std::string failure_;
     Milliseconds failed_at_{0};
+    /// This has the hashes of some key IDs that a fetch has not found.
+    std::set<std::size_t> missing_;
     std::vector<Waiting> waiting_;
+    std::size_t waiting_bytes_ = 0;
 };
 
 }  // namespace lvt::broker

@@ -134,6 +134,7 @@ Result<OAuthProvider> read_provider(KeyTree& keys, std::string_view prefix) {
     LVT_TRY(keys["issuer"].read_url(out.issuer));
     if (!out.issuer.empty()) out.discovery_url = discovery_url(keys, out.issuer);
     if (!out.jwks_uri.empty()) out.discovery_url.clear();
+    out.additional_issuers = keys["additional_issuers"].list();
     LVT_TRY(keys["verify_issuer"].read(out.verifies_issuer));
     LVT_TRY(read_https(keys["https"], out));
     LVT_TRY(read_static_keys(keys["signing_keys"], out.keys));

@@ -18,6 +18,8 @@ struct OAuthProvider {
     std::string issuer;
     std::string discovery_url;
     std::string jwks_uri;
+    /// Tokens may also name one of these as their issuer.
+    std::vector<std::string> additional_issuers;
     bool verifies_issuer = true;
     /// If it is given, it replaces the system's certificate authorities.
     std::string cacertfile;

@@ -58,9 +58,9 @@ std::optional<Bytes> path_of_location(const ResourceServer& server, ByteView loc
     const auto part = [&parts](ByteView name, ByteView fallback) {
         return parts.contains(name) ? parts.at(name) : fallback;
     };
-    if (!parts.contains("cluster") ||
-        !is_granted({Grant{"*", Bytes(parts.at("cluster")), std::nullopt}}, "", server.id))
-        return std::nullopt;
+    if (!parts.contains("cluster")) return std::nullopt;
+    const std::vector<Grant> cluster{{"*", Bytes(parts.at("cluster")), std::nullopt}};
+    if (!is_granted(cluster, "", server.id)) return std::nullopt;
     const ByteView name = part("queue", part("exchange", "*"));
     if (part("exchange", name) != name) return std::nullopt;
     return fmt::format("{}/{}/{}", part("vhost", "*"), name, part("routing-key", "*"));

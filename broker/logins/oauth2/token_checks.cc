@@ -6,6 +6,7 @@
 #include "protocol/base/text.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 
@@ -80,14 +81,18 @@ Result<void> check_signature(std::span<const SigningKey* const> keys, const Jwt&
         fmt::join(keys.front()->algorithms(), " or "));
 }
 
-Result<void> check_issuer(const OAuthProvider& provider, ByteView discovered, const Jwt& token) {
-    if (!provider.verifies_issuer || provider.issuer.empty() || !token.claims.contains("iss"))
-        return {};
+Result<void> check_issuer(
+    const OAuthProvider& provider, std::span<const std::string> discovered, const Jwt& token) {
+    std::vector<ByteView> expected(
+        provider.additional_issuers.begin(), provider.additional_issuers.end());
+    if (!provider.issuer.empty()) expected.insert(expected.begin(), provider.issuer);
+    if (!provider.verifies_issuer || expected.empty() || !token.claims.contains("iss")) return {};
     const std::string issuer = string_field(token.claims, "iss");
-    if (trimmed(issuer, "/") == trimmed(provider.issuer, "/") ||
-        (!discovered.empty() && issuer == discovered))
+    const auto is_same = [&](ByteView one) { return trimmed(one, "/") == trimmed(issuer, "/"); };
+    if (std::ranges::any_of(expected, is_same) || std::ranges::count(discovered, issuer) > 0)
         return {};
-    return token_refused("issuer is {}, expected {}", log_text(issuer), provider.issuer);
+    return token_refused(
+        "issuer is {}, expected {}", log_text(issuer), fmt::join(expected, " or "));
 }
 
 Result<Principal> principal_of_token(

@@ -20,9 +20,9 @@ namespace lvt::broker {
 [[nodiscard]] Result<void> check_signature(
     std::span<const SigningKey* const> keys, const Jwt& token);
 
-/// Accepts the configured issuer, and the one in its discovery document, which may be empty.
+/// Accepts the configured issuers, and those that the discovery document names.
 [[nodiscard]] Result<void> check_issuer(
-    const OAuthProvider& provider, ByteView discovered, const Jwt& token);
+    const OAuthProvider& provider, std::span<const std::string> discovered, const Jwt& token);
 
 /// Checks the times of a verified token, and returns its user. `now` is wall time.
 [[nodiscard]] Result<Principal> principal_of_token(

@@ -76,10 +76,11 @@ void authenticate(const CallPtr& call, std::function<void()> proceed) {
             login = {std::nullopt, "Only internal users can log in until all nodes run 0.4.0"};
         if (!login.principal) {
             ++call->api.attempts->failed;
+            if (login.is_unavailable) return call->fail(503, "service_unavailable", login.refusal);
             return call->refuse_login(login.refusal);
         }
         call->visitor = Visitor::of(*login.principal, topology);
-        ask_for_vhosts(call, proceed);
+        ask_for_own_vhost(call, proceed);
     };
     log_in(call->api.authenticator, call->request, call->api.log, std::move(done));
 }

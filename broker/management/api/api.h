@@ -65,6 +65,8 @@ struct NodeFacts {
     std::string cannot_serve = {};
     /// One sentence for each damaged queue or file, and for a disk that hangs.
     std::vector<std::string> storage_problems = {};
+    /// One sentence for each login backend that is disabled, or whose last request has failed.
+    std::vector<std::string> login_problems = {};
 };
 
 struct ApiOptions {

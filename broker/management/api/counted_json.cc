@@ -3,8 +3,8 @@
 #include "broker/core/api/nested_json.h"
 #include "protocol/amqp/table.h"
 
+#include <boost/container/pmr/memory_resource.hpp>
 #include <boost/json/array.hpp>
-#include <boost/json/memory_resource.hpp>
 #include <boost/json/parser.hpp>
 #include <fmt/format.h>
 
@@ -21,7 +21,7 @@ constexpr std::uint64_t kWhereUnknown = std::uint64_t{1} << 30;
 /// Strings up to this size are stored inside their value.
 constexpr std::size_t kShortString = 14;
 
-class CountedMemory final : public json::memory_resource {
+class CountedMemory final : public boost::container::pmr::memory_resource {
 public:
     explicit CountedMemory(std::shared_ptr<http::MemoryShare> share) : share_(std::move(share)) {}
 
@@ -38,7 +38,7 @@ private:
         share_->remove(bytes + kPieceOverhead);
         own_bytes_ -= bytes + kPieceOverhead;
     }
-    bool do_is_equal(const json::memory_resource& other) const noexcept override {
+    bool do_is_equal(const boost::container::pmr::memory_resource& other) const noexcept override {
         return this == &other;
     }
 

@@ -11,6 +11,8 @@ struct OpenQuestions {
     Rights rights;
     std::size_t count = 0;
     std::function<void()> proceed;
+    /// It is set if the backend has failed to answer a question.
+    Bytes error = {};
 };
 
 /// Adds the HTTP client's address to the questions about virtual hosts. The session that carries out
@@ -57,6 +59,7 @@ void ask_decider(
     if (!open->rights.grants) open->rights.grants.emplace();
     const auto count_answer = [call, open] {
         if (--open->count > 0) return;
+        if (!open->error.empty()) return call->fail(503, "service_unavailable", open->error);
         call->visitor.rights = std::make_shared<const Rights>(std::move(open->rights));
         open->proceed();
     };
@@ -64,26 +67,33 @@ void ask_decider(
         call->visitor.decider->ask(
             question, [open, question, count_answer](const AccessAnswer& answer) {
                 if (answer.allowed) add_grant(*open->rights.grants, question);
+                if (!answer.error.empty()) open->error = answer.error;
                 count_answer();
             });
     }
     count_answer();
 }
 
-void ask_for_vhosts(const CallPtr& call, std::function<void()> proceed) {
+void ask_for_vhosts(
+    const CallPtr& call, const std::vector<Bytes>& vhosts, std::function<void()> proceed) {
+    std::vector<AccessQuestion> questions;
+    for (const Bytes& name : vhosts)
+        if (call->api.core.topology().find_vhost(name)) questions.push_back({.vhost = name});
+    ask_decider(call, questions, std::move(proceed));
+}
+
+void ask_for_own_vhost(const CallPtr& call, std::function<void()> proceed) {
     if (!call->visitor.decider || !call->visitor.manager) return proceed();
-    // The URIs in a link's parameter may name any virtual host.
-    const bool needs_all =
-        call->vhost.empty() || call->request.target.find("/parameters/") != Bytes::npos;
     Bytes ip = call->request.peer.substr(0, call->request.peer.rfind(':'));
     std::erase_if(ip, [](char one) { return one == '[' || one == ']'; });
     call->visitor.decider =
         std::make_shared<AddressedDecider>(call->visitor.decider, std::move(ip));
-    std::vector<AccessQuestion> questions;
-    for (const auto& [name, vhost] : call->api.core.topology().vhosts()) {
-        if (needs_all || name == call->vhost) questions.push_back({.vhost = name});
-    }
-    ask_decider(call, questions, std::move(proceed));
+    ask_for_vhosts(call, {call->vhost}, std::move(proceed));
+}
+
+void ask_for_all_vhosts(const CallPtr& call, bool is_exempt, Controller run) {
+    if (!call->visitor.decider || is_exempt || !call->vhost.empty()) return run(call);
+    ask_for_vhosts(call, call->api.core.list_vhosts(), [call, run] { run(call); });
 }
 
 }  // namespace lvt::broker

@@ -37,6 +37,7 @@ void log_in(
                 "HTTP access denied: user '{}' - {}",
                 log_text(user),
                 result.refusal);
+            if (result.is_unavailable) return done({std::nullopt, Bytes(kLoginUnavailable), true});
             done({std::nullopt, "Login failed"});
         });
 }
@@ -46,11 +47,13 @@ void admit_monitor(
     LogSink& log, std::string_view realm, http::Respond refuse, std::function<void()> proceed) {
     const auto reject = [refuse = std::move(refuse),
                          ask = fmt::format("Basic realm=\"{}\"", realm)](http::Response response) {
-        response.headers = {{"www-authenticate", ask}};
+        if (response.status == 401) response.headers = {{"www-authenticate", ask}};
         refuse([response] { return response; });
     };
     if (request.header("authorization").empty()) return reject(http::Response{401});
     auto done = [&topology, reject, proceed = std::move(proceed)](const LoginResult& login) {
+        if (login.is_unavailable)
+            return reject(json_response(503, error_body("service_unavailable", login.refusal)));
         if (!login.principal)
             return reject(json_response(401, error_body("not_authorized", login.refusal)));
         if (!Visitor::of(*login.principal, topology).monitor)

@@ -93,6 +93,7 @@ std::string encode_node_facts(const ToldFacts& facts) {
         {"disk_alarm", facts.disk_alarm},
         {"accepts_clients", facts.accepts_clients},
         {"under_maintenance", facts.under_maintenance},
+        {"login_problems", json_texts(facts.login_problems)},
         {"clock", facts.clock_ms},
         {"product", facts.product},
         {"version", facts.version},
@@ -116,6 +117,8 @@ std::optional<ToldFacts> decode_node_facts(std::string_view text_given) {
     const json::object* const from = error ? nullptr : value.if_object();
     if (!from) return std::nullopt;
     ToldFacts out;
+    for (const json::value& one : array_field(*from, "login_problems"))
+        if (one.is_string()) out.login_problems.emplace_back(one.get_string());
     for (const json::value& one : array_field(*from, "listeners")) {
         if (!one.is_object()) continue;
         const json::object& row = one.get_object();

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/auth/regex.h"
+#include "protocol/base/assert.h"
 #include "protocol/base/result.h"
 #include "protocol/http/path.h"
 
@@ -36,6 +37,12 @@ struct ShapeFault {
     std::string error;
     std::string reason;
 };
+
+/// Boost calls this if a result with this error is read as a value.
+[[noreturn]] inline void throw_exception_from_error(
+    const ShapeFault& fault, const boost::source_location& at) {
+    fail_assertion(fault.reason.c_str(), at.file_name(), static_cast<int>(at.line()));
+}
 
 class Shape {
 public:

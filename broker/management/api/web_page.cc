@@ -1,6 +1,7 @@
 #include "broker/management/api/web_page.h"
 
 #include "broker/management/api/gzip.h"
+#include "broker/management/api/web_files.h"
 #include "protocol/base/text.h"
 
 #include <fmt/format.h>
@@ -39,6 +40,12 @@ http::Response to_folder(std::string_view target) {
     return {301, {{"location", std::string(path.substr(path.rfind('/') + 1)) + "/"}}, {}, {}};
 }
 
+const std::vector<WebFile>& web_files() {
+    // The list is never destroyed, because an embedded broker may still run when its host exits.
+    static const auto* const kFiles = new std::vector(web_files_of(web_sources()));
+    return *kFiles;
+}
+
 /// Returns the page's ETag, which is the digest in the paths of the other files.
 std::string page_tag() {
     const std::string_view path = web_files().back().path;
@@ -72,9 +79,8 @@ std::optional<http::Response> answer_web_page(
             return response;
         }
     }
-    const bool packs = accepts_gzip(request);
-    if (packs) response.headers.emplace_back("content-encoding", "gzip");
-    response.body = packs ? file->packed : file->body;
+    response.body = file->body;
+    if (accepts_gzip(request)) pack(response);
     return response;
 }
 

@@ -1,5 +1,6 @@
 // /bindings, and those of one queue or exchange.
 #include "broker/core/topology/topology.h"
+#include "broker/management/api/decided_rights.h"
 #include "broker/management/api/row_answer.h"
 #include "broker/management/controllers/endpoints.h"
 #include "protocol/base/text.h"
@@ -165,7 +166,7 @@ constexpr std::string_view kBetween = "/bindings/{vhost}/e/{source}/{kind}/{dest
 constexpr std::string_view kOneBinding = "/bindings/{vhost}/e/{source}/{kind}/{destination}/{key}";
 
 constexpr Endpoint kBindingEndpoints[] = {
-    {Verb::get, "/bindings", Access::manager, list_bindings},
+    {Verb::get, "/bindings", Access::manager, with_open_vhosts<list_bindings>},
     {Verb::get, "/bindings/{vhost}", Access::vhost, list_bindings},
     {Verb::get, kBetween, Access::vhost, list_bindings_between},
     {Verb::post, kBetween, Access::vhost, create_binding},

@@ -1,6 +1,7 @@
 // /exchanges: listing, declaring, deleting, publishing, looking where a message would go.
 #include "broker/core/message/publish_check.h"
 #include "broker/core/topology/topology.h"
+#include "broker/management/api/decided_rights.h"
 #include "broker/management/api/row_answer.h"
 #include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/json_values.h"
@@ -160,7 +161,7 @@ void preview(const CallPtr& call) {
 }
 
 constexpr Endpoint kExchangeEndpoints[] = {
-    {Verb::get, "/exchanges", Access::manager, list_exchanges},
+    {Verb::get, "/exchanges", Access::manager, with_open_vhosts<list_exchanges>},
     {Verb::get, "/exchanges/{vhost}", Access::vhost, list_exchanges},
     {Verb::get, "/exchanges/{vhost}/{exchange}", Access::vhost, get_exchange},
     {Verb::put, "/exchanges/{vhost}/{exchange}", Access::vhost, put_exchange},

@@ -225,6 +225,12 @@ void check_storage(const CallPtr& call) {
     fail(call, json_text(problems.front()), {{"problems", json_texts(problems)}});
 }
 
+void check_login_backends(const CallPtr& call) {
+    const std::vector<std::string> problems = call->api.node_facts().login_problems;
+    if (problems.empty()) return pass(call);
+    fail(call, json_text(problems.front()), {{"problems", json_texts(problems)}});
+}
+
 void check_node(const CallPtr& call) {
     if (!call->names.empty() && call->names[0] != call->api.options.node_name)
         return call->not_found();
@@ -250,6 +256,7 @@ constexpr Endpoint kHealthEndpoints[] = {
     {Verb::get, "/health/checks/port-listener/{port}", kAnyone, check_port},
     {Verb::get, "/health/checks/protocol-listener/{protocol}", kAnyone, check_protocol},
     {Verb::get, "/health/checks/storage", kAnyone, check_storage},
+    {Verb::get, "/health/checks/login-backends", Access::monitor, check_login_backends},
     {Verb::get, "/health/checks/virtual-hosts", kAnyone, check_vhosts},
     {Verb::get, "/health/checks/node-is-mirror-sync-critical", kAnyone, check_mirrors},
     {Verb::get, "/health/checks/node-is-quorum-critical", kAnyone, check_quorum},

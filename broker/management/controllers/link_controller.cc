@@ -2,6 +2,7 @@
 #include "broker/core/definitions/link_records.h"
 #include "broker/core/topology/topology.h"
 #include "broker/links/runtime/link_supervisor.h"
+#include "broker/management/api/decided_rights.h"
 #include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/json/link_parameters.h"
@@ -91,14 +92,17 @@ constexpr std::string_view kOneShovel = "/shovels/vhost/{vhost}/{shovel}";
 constexpr std::string_view kLinkRestart = "/federation-links/vhost/{vhost}/{id}/{node}/restart";
 
 constexpr Endpoint kLinkEndpoints[] = {
-    {Verb::get, "/shovels", Access::monitor, list_links<is_shovel>},
+    {Verb::get, "/shovels", Access::monitor, with_open_vhosts<list_links<is_shovel>>},
     {Verb::get, "/shovels/{vhost}", Access::monitor, list_links<is_shovel>},
     {Verb::get, kOneShovel, Access::monitor, get_shovel},
     {Verb::del, kOneShovel, Access::policymaker, delete_shovel},
     {Verb::del, "/shovels/vhost/{vhost}/{shovel}/restart", Access::monitor, restart_shovel},
-    {Verb::get, "/federation-links", Access::monitor, list_links<is_federation>},
+    {Verb::get, "/federation-links", Access::monitor, with_open_vhosts<list_links<is_federation>>},
     {Verb::get, "/federation-links/{vhost}", Access::monitor, list_links<is_federation>},
-    {Verb::get, "/federation-links/state/down", Access::monitor, list_links<is_federation_down>},
+    {Verb::get,
+     "/federation-links/state/down",
+     Access::monitor,
+     with_open_vhosts<list_links<is_federation_down>>},
     {Verb::get,
      "/federation-links/{vhost}/state/down",
      Access::monitor,

@@ -1,13 +1,13 @@
 // /overview, /nodes and what the API says of itself.
 #include "broker/config/load/plugins.h"
 #include "broker/core/topology/topology.h"
+#include "broker/management/api/decided_rights.h"
 #include "broker/management/api/node_facts.h"
 #include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/global_parameters.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/views/api_stats.h"
 #include "broker/management/views/feature_flags.h"
-#include "broker/management/views/leader_balance.h"
 #include "broker/management/views/memory_breakdown.h"
 #include "broker/management/views/quorum_critical.h"
 #include "broker/management/views/totals.h"
@@ -292,6 +292,7 @@ json::object told_node_json(
         {"disk_free_limit", facts.disk_free_limit_bytes},
         {"disk_free_alarm", facts.disk_alarm},
         {"storage_problems", json_texts(facts.storage_problems)},
+        {"login_problems", json_texts(facts.login_problems)},
         {"proc_total", kProcessesMax},
         {"rates_mode", "basic"},
         {"uptime", facts.uptime_ms},
@@ -457,19 +458,11 @@ void forget_auth_attempts(const CallPtr& call) {
     call->done(204);
 }
 
-/// Answered at once: leaders change within a second or two.
-void rebalance_queues(const CallPtr& call) {
-    const Api& api = call->api;
-    hand_over(
-        balance_leaders(api.core.topology(), {}), api.core.topology(), api.members, api.administer);
-    call->done(204);
-}
-
 /// Asked for what is so already, or has nothing to do here.
 void do_nothing(const CallPtr& call) { call->done(204); }
 
 constexpr Endpoint kNodeEndpoints[] = {
-    {Verb::get, "/overview", Access::manager, get_overview},
+    {Verb::get, "/overview", Access::manager, with_visible_vhosts<get_overview>},
     {Verb::get, "/nodes", Access::monitor, list_nodes},
     {Verb::get, "/nodes/{node}", Access::monitor, get_node},
     {Verb::get, "/nodes/{node}/memory", Access::monitor, get_node_memory<false>},
@@ -489,7 +482,6 @@ constexpr Endpoint kNodeEndpoints[] = {
     {Verb::put, "/feature-flags/{flag}/enable", Access::administrator, do_nothing},
     {Verb::del, "/reset", Access::administrator, do_nothing},
     {Verb::del, "/reset/{node}", Access::administrator, do_nothing},
-    {Verb::post, "/rebalance/queues", Access::administrator, rebalance_queues},
 };
 
 }  // namespace

@@ -1,6 +1,7 @@
 // /policies, /operator-policies, /parameters.
 #include "broker/core/topology/topology.h"
 #include "broker/core/topology/vhost_parameter.h"
+#include "broker/management/api/decided_rights.h"
 #include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/admin_operations.h"
 #include "broker/management/json/json_values.h"
@@ -168,12 +169,18 @@ void put_parameter(const CallPtr& call) {
         return call->put({std::move(put)}, existed);
     }
     const VhostParameter parameter{call->vhost, component, call->names[2]};
-    const Core& core = call->api.core;
-    auto change = call->visitor.administrator
-                      ? change_link_parameter(parameter, value, &core.topology())
-                      : change_link_parameter_as(as_author(call->visitor), parameter, value, core);
-    if (change) return put_link_parameter(call, parameter, std::move(*change));
-    refuse_policy(call, fmt::format("component {} not found", component));
+    const auto make_change = [call, parameter, value] {
+        const Core& core = call->api.core;
+        if (call->visitor.administrator)
+            return change_link_parameter(parameter, value, &core.topology());
+        return change_link_parameter_as(as_author(call->visitor), parameter, value, core);
+    };
+    const auto change = make_change();
+    if (!change) return refuse_policy(call, fmt::format("component {} not found", component));
+    // The change depends on the topology, so it is made again when the answers are there.
+    ask_for_vhosts(call, change->local_vhosts, [call, parameter, make_change] {
+        put_link_parameter(call, parameter, make_change().value());
+    });
 }
 
 void delete_parameter(const CallPtr& call) {
@@ -190,18 +197,18 @@ constexpr std::string_view kOneOfOperator = "/operator-policies/{vhost}/{policy}
 constexpr std::string_view kParameter = "/parameters/{component}/{vhost}/{parameter}";
 
 constexpr Endpoint kPolicyEndpoints[] = {
-    {Verb::get, "/policies", Access::manager, list_policies<false>},
+    {Verb::get, "/policies", Access::manager, with_open_vhosts<list_policies<false>>},
     {Verb::get, "/policies/{vhost}", Access::vhost, list_policies<false>},
     {Verb::get, kOne, kPolicies, get_policy<false>},
     {Verb::put, kOne, kPolicies, put_policy<false>},
     {Verb::del, kOne, kPolicies, delete_policy<false>},
-    {Verb::get, "/operator-policies", Access::manager, list_policies<true>},
+    {Verb::get, "/operator-policies", Access::manager, with_open_vhosts<list_policies<true>>},
     {Verb::get, "/operator-policies/{vhost}", Access::vhost, list_policies<true>},
     {Verb::get, kOneOfOperator, Access::administrator, get_policy<true>},
     {Verb::put, kOneOfOperator, Access::administrator, put_policy<true>},
     {Verb::del, kOneOfOperator, Access::administrator, delete_policy<true>},
-    {Verb::get, "/parameters", kPolicies, list_parameters},
-    {Verb::get, "/parameters/{component}", kPolicies, list_parameters},
+    {Verb::get, "/parameters", kPolicies, with_open_vhosts<list_parameters>},
+    {Verb::get, "/parameters/{component}", kPolicies, with_open_vhosts<list_parameters>},
     {Verb::get, "/parameters/{component}/{vhost}", kPolicies, list_parameters},
     {Verb::get, kParameter, kPolicies, get_parameter},
     {Verb::put, kParameter, kPolicies, put_parameter},

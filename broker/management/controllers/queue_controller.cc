@@ -1,5 +1,6 @@
 // /queues: listing, declaring, deleting, purging, getting.
 #include "broker/core/topology/topology.h"
+#include "broker/management/api/decided_rights.h"
 #include "broker/management/api/row_answer.h"
 #include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/message_json.h"
@@ -142,9 +143,9 @@ void act_on_queue(const CallPtr& call) {
 }
 
 constexpr Endpoint kQueueEndpoints[] = {
-    {Verb::get, "/queues", Access::manager, list_queues},
+    {Verb::get, "/queues", Access::manager, with_open_vhosts<list_queues>},
     // Before the virtual hosts, as with RabbitMQ, where /queues has fewer fields.
-    {Verb::get, "/queues/detailed", Access::manager, list_queues},
+    {Verb::get, "/queues/detailed", Access::manager, with_open_vhosts<list_queues>},
     {Verb::get, "/queues/{vhost}", Access::vhost, list_queues},
     {Verb::get, "/queues/{vhost}/{queue}", Access::vhost, get_queue},
     {Verb::put, "/queues/{vhost}/{queue}", Access::vhost, put_queue},

@@ -1,8 +1,9 @@
-// The endpoints below /queues/quorum show the state of a queue's replicas, and add or remove one.
+// These endpoints show the state of a queue's replicas, add or remove one, and move the leaders.
 #include "broker/core/topology/topology.h"
 #include "broker/management/api/node_facts.h"
 #include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/json_values.h"
+#include "broker/management/views/leader_balance.h"
 
 #include <algorithm>
 
@@ -86,7 +87,16 @@ void shrink_replicas(const CallPtr& call) {
     if (may_change_replicas(call)) resize(call, "shrink", {});
 }
 
+/// The reply is sent at once, and the leaders change within a second or two.
+void rebalance_queues(const CallPtr& call) {
+    const Api& api = call->api;
+    hand_over(
+        balance_leaders(api.core.topology(), {}), api.core.topology(), api.members, api.administer);
+    call->done(204);
+}
+
 constexpr Endpoint kReplicaEndpoints[] = {
+    {Verb::post, "/rebalance/queues", Access::administrator, rebalance_queues},
     {Verb::post, "/queues/quorum/replicas/on/{node}/grow", Access::administrator, grow_replicas},
     {Verb::del, "/queues/quorum/replicas/on/{node}/shrink", Access::administrator, shrink_replicas},
     {Verb::get, "/queues/quorum/{vhost}/{queue}/status", Access::vhost, get_quorum_status},

@@ -1,6 +1,7 @@
 // /users, /whoami, /user-limits.
 #include "broker/auth/password_hash.h"
 #include "broker/core/topology/topology.h"
+#include "broker/management/api/decided_rights.h"
 #include "broker/management/api/row_answer.h"
 #include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/admin_operations.h"
@@ -158,7 +159,7 @@ constexpr Endpoint kUserEndpoints[] = {
     {Verb::get, "/users/{user}", Access::administrator, get_user},
     {Verb::put, "/users/{user}", Access::administrator, put_user},
     {Verb::del, "/users/{user}", Access::administrator, delete_user},
-    {Verb::get, "/users/{user}/queues", Access::manager, list_queues_of_user},
+    {Verb::get, "/users/{user}/queues", Access::manager, with_open_vhosts<list_queues_of_user>},
     {Verb::get, "/user-limits", Access::manager, list_user_limits},
     {Verb::get, "/user-limits/{user}", Access::manager, get_limits},
     {Verb::put, "/user-limits/{user}/{limit}", Access::administrator, put_user_limit},

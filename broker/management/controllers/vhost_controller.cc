@@ -1,6 +1,7 @@
 // /vhosts, /vhost-limits, /aliveness-test.
 #include "broker/core/definitions/vhost_protection.h"
 #include "broker/core/topology/topology.h"
+#include "broker/management/api/decided_rights.h"
 #include "broker/management/api/fields.h"
 #include "broker/management/api/node_facts.h"
 #include "broker/management/controllers/endpoints.h"
@@ -218,14 +219,14 @@ void test_aliveness(const CallPtr& call) {
 }
 
 constexpr Endpoint kVhostEndpoints[] = {
-    {Verb::get, "/vhosts", Access::manager, list_vhosts},
+    {Verb::get, "/vhosts", Access::manager, with_visible_vhosts<list_vhosts>},
     {Verb::get, "/vhosts/{vhost}", Access::administrator, get_vhost},
     {Verb::put, "/vhosts/{name}", Access::administrator, put_vhost},
     {Verb::del, "/vhosts/{name}", Access::administrator, delete_vhost},
     {Verb::post, "/vhosts/{vhost}/start/{node}", Access::administrator, start_vhost},
     {Verb::post, "/vhosts/{name}/deletion/protection", Access::administrator, change_protection},
     {Verb::del, "/vhosts/{name}/deletion/protection", Access::administrator, change_protection},
-    {Verb::get, "/vhost-limits", Access::manager, list_limits},
+    {Verb::get, "/vhost-limits", Access::manager, with_visible_vhosts<list_limits>},
     {Verb::get, "/vhost-limits/{vhost}", Access::visible_vhost, list_limits},
     {Verb::put, "/vhost-limits/{vhost}/{limit}", Access::administrator, put_limit},
     {Verb::del, "/vhost-limits/{vhost}/{limit}", Access::administrator, delete_limit},

@@ -1,6 +1,5 @@
 #include "broker/management/json/definitions.h"
 
-#include "broker/core/api/link_queues.h"
 #include "broker/core/api/tables.h"
 #include "broker/core/definitions/vhost_protection.h"
 #include "broker/core/topology/policy.h"
@@ -372,10 +371,6 @@ private:
         command.durable = item.flag("durable", true);
         command.auto_delete = item.flag("auto_delete", false);
         command.arguments = item.table("arguments");
-        if (is_shovel_queue(command.name, command.arguments)) {
-            of_shovels_.emplace(command.vhost, command.name);
-            return ignore(fmt::format("queue '{}': a shovel declares its own", command.name));
-        }
         command.wants_default_type = !item.has("type") && !command.arguments.find("x-queue-type");
         const Bytes type = item.text_or("type", "classic");
         if (type != "classic" && !command.arguments.find("x-queue-type"))
@@ -399,10 +394,8 @@ private:
             throw Fault{fmt::format(
                 "{}: field 'destination_type' must be queue or exchange", item.where())};
         }
-        const Bytes vhost = vhost_of(item);
-        if (kind == "queue" && of_shovels_.contains({vhost, item.text("destination")})) return;
         add(PutBinding{
-            vhost,
+            vhost_of(item),
             source,
             kind == "queue",
             item.text("destination"),
@@ -419,8 +412,6 @@ private:
     std::set<std::string> known_;
     /// What names another virtual host than the one that it goes to: how many, by that name.
     std::map<Bytes, std::size_t> moved_;
-    /// These are the virtual hosts and names of the ignored queues of shovels.
-    std::set<std::pair<Bytes, Bytes>> of_shovels_;
 };
 
 }  // namespace

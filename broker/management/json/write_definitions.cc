@@ -92,6 +92,7 @@ public:
         policies_.push_back(std::move(value));
     }
     void operator()(const PutExchange& c) {
+        if (is_shovel_pointer(c.name, c.arguments)) return;
         exchanges_.push_back(json::object{
             {"name", json_text(c.name)},
             {"vhost", json_text(c.vhost)},

@@ -3,6 +3,7 @@
 #include "broker/core/api/tables.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <openssl/sha.h>
 
 #include <algorithm>

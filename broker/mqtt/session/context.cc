@@ -1,5 +1,6 @@
 #include "broker/mqtt/session/context.h"
 
+#include "broker/auth/access.h"
 #include "broker/core/api/tables.h"
 #include "broker/mqtt/mapping/names.h"
 #include "protocol/amqp/properties.h"
@@ -31,7 +32,9 @@ void Context::store(ByteView key, ByteView value, std::function<void()> done) {
 Reason reason_of(const amqp::AmqpError& error) {
     switch (error.code) {
         case amqp::ReplyCode::access_refused:
-            return Reason::not_authorized;
+            return error.text.find(kBackendFailed) == Bytes::npos
+                       ? Reason::not_authorized
+                       : Reason::implementation_specific_error;
         case amqp::ReplyCode::precondition_failed:
         case amqp::ReplyCode::resource_error:
             return Reason::quota_exceeded;

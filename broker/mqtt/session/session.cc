@@ -1,6 +1,7 @@
 // These parts of Session handle input, effects, timers and the end of a connection.
 #include "broker/mqtt/session/session.h"
 
+#include "broker/auth/access.h"
 #include "protocol/base/log_text.h"
 
 #include <fmt/format.h>
@@ -151,6 +152,7 @@ void Session::apply(const Confirm& confirm) {
 
 void Session::apply(const Reply& reply) {
     if (state_ > State::running) return;
+    if (state_ == State::opening && reply.channel != ChannelId(0)) renew_deadline();
     if (reply.channel != ChannelId(0)) return context_.link.on_reply(reply);
     if (std::holds_alternative<amqp::ConnectionClose>(*reply.method))
         context_.fail(Reason::session_taken_over, "another connection has the same client ID");
@@ -163,6 +165,12 @@ void Session::apply(const ChannelFailed& failed) {
     if (failed.channel == kConsumeChannel) outbox_.on_channel_failed();
     const CoreLink::Done done = context_.link.on_failure(failed.channel);
     if (state_ > State::running) return;
+    // After a refusal, a session starts without its queue or drops a stored subscription. The
+    // failure of a login backend must do neither.
+    if (failed.error->text.find(kBackendFailed) != Bytes::npos) {
+        context_.fail(Reason::server_unavailable, failed.error->reply_text());
+        if (state_ < State::running) return;
+    }
     if (done) done(&*failed.error);
     if (!done || (failed.channel == kConsumeChannel && state_ == State::running))
         context_.fail(*failed.error);

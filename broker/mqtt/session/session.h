@@ -99,6 +99,8 @@ private:
     void apply(const LoginDecided& decided);
     void apply(const VhostOpened& opened);
     void refuse_vhost(const amqp::AmqpError& error);
+    /// Gives the next step of the start its own time, because it may ask a slow login backend.
+    void renew_deadline();
     /// Sets the deadline of a step, unless the handshake's is earlier.
     void wait_at_most(Milliseconds time);
     void on_handshake_timer();

@@ -79,6 +79,8 @@ void Session::handle(const ConnectPacket& packet) {
     handshake_->client_properties = client_properties_of(context_.client_id, properties);
     login->protocol = protocol_name(context_.version, context_.peer.is_websocket);
     login->traits = kMqttTraits;
+    login->client_id = context_.client_id;
+    login->vhost = handshake_->vhost;
     context_.log_in(std::move(*login));
     state_ = State::logging_in;
 }
@@ -140,7 +142,7 @@ void Session::apply(const LoginDecided& decided) {
     if (state_ != State::logging_in) return;
     if (!decided.accepted) {
         return context_.fail(
-            Reason::bad_credentials,
+            decided.is_unavailable ? Reason::server_unavailable : Reason::bad_credentials,
             fmt::format(
                 "login of user '{}' refused: {}",
                 loggable_user(context_.core.user()),
@@ -169,12 +171,19 @@ void Session::apply(const VhostOpened& /*opened*/) {
     if (state_ != State::logging_in) return;
     log(LogLevel::info,
         fmt::format("user '{}' opens vhost '{}'", context_.core.user(), handshake_->vhost));
-    context_.deadline = handshake_->deadline;
+    renew_deadline();
     state_ = State::claiming;
     // A client ID has no null character.
     claimed_key_ = context_.client_id + '\0' + handshake_->vhost;
     host_.claim(claimed_key_, {context_.lane, context_.core.id()}, handshake_->has_generated_id);
     if (host_.is_clustered()) wait_at_most(kClaimTimeout);
+}
+
+void Session::renew_deadline() {
+    if (handshake_->deadline)
+        handshake_->deadline = context_.now.monotonic + context_.config.login_timeout.value_or(
+                                                            context_.options.handshake_timeout);
+    context_.deadline = handshake_->deadline;
 }
 
 void Session::wait_at_most(Milliseconds time) {

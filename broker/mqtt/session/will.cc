@@ -26,8 +26,9 @@ void Will::prepare(Context& context, const std::function<void()>& done) {
         if (!may_publish) return done();
         context.link.may_publish("", {}, [=, &context](bool may_enqueue) {
             if (!may_enqueue) return done();
-            // A deletion needs the same permission as a declaration.
+            // A conditional deletion needs the same permission as a declaration.
             amqp::QueueDelete remove;
+            remove.if_empty = true;
             remove.queue = will_queue_name(context.client_id);
             context.link.perform(std::move(remove), on_queue_checked);
         });

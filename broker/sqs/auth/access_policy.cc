@@ -150,7 +150,8 @@ ApiResult<std::vector<Bytes>> users_of(const json::object& statement) {
     std::vector<Bytes> out;
     for (const auto& [kind, value] : *kinds) {
         if (kind == "Service") continue;
-        if (kind != "AWS") return inexpressible(statement, fmt::format("Principal {}", kind));
+        if (kind != "AWS")
+            return inexpressible(statement, fmt::format("Principal {}", ByteView(kind)));
         const auto names = words_of(&value);
         if (!names) return invalid_policy();
         for (const Bytes& name : *names) {

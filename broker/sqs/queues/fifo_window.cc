@@ -14,6 +14,8 @@ namespace {
 constexpr Milliseconds kRestAfter{10'000};
 /// A message that arrives behind a full window is not announced, so waiting clients poll for it.
 constexpr Milliseconds kSearchInterval{50};
+/// Fewer than kUnackedFree bodies of this size stay below a consumer's share of any usual limit.
+constexpr std::size_t kLargeBodyBytes = 16 * 1024;
 
 }  // namespace
 
@@ -152,9 +154,14 @@ void FifoQueue::on_search_timer() {
     arm_search();
 }
 
-/// The core also stops a consumer that has many messages, if all consumers together have too many.
+/// The core also stops a consumer that has many or large messages, if all consumers together have
+/// too many.
 void FifoQueue::arm_search() {
-    const bool may_be_stalled = consumer_ == 0 || entries_.size() >= broker::kUnackedFree;
+    const auto is_large = [](const auto& one) {
+        return one.second.message && one.second.message->body().size() > kLargeBodyBytes;
+    };
+    const bool may_be_stalled = consumer_ == 0 || entries_.size() >= broker::kUnackedFree ||
+                                std::ranges::any_of(entries_, is_large);
     if (search_timer_ || calls_.empty() || !may_be_stalled) return;
     search_timer_ =
         tools_.timetable.add(wait_now() + kSearchInterval, [this] { on_search_timer(); });

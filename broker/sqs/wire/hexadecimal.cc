@@ -47,7 +47,7 @@ bool is_uuid(ByteView text) {
     std::ranges::transform(text, shape.characters.begin(), [](char c) {
         const bool is_digit = static_cast<unsigned char>(c - '0') < 10;
         const bool is_letter = static_cast<unsigned char>((c | ('a' - 'A')) - 'a') < 6;
-        return is_digit | is_letter ? '0' : c;
+        return (is_digit | is_letter) ? '0' : c;
     });
     return ByteView(shape) == form;
 }

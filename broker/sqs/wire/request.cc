@@ -7,7 +7,7 @@
 #include "broker/sqs/wire/xml_answer.h"
 #include "protocol/base/log_text.h"
 
-#include <boost/json/memory_resource.hpp>
+#include <boost/container/pmr/memory_resource.hpp>
 #include <boost/json/monotonic_resource.hpp>
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
@@ -31,7 +31,7 @@ constexpr std::size_t kTreeBytesMax = 32 * kMessageBytesMax;
 constexpr std::size_t kArenaBytes = 8192;
 
 /// Limits the memory of parsed JSON. No allocation needs more than the default alignment of new.
-class CappedMemory final : public json::memory_resource {
+class CappedMemory final : public boost::container::pmr::memory_resource {
     void* do_allocate(std::size_t bytes, std::size_t /*alignment*/) override {
         if (bytes > left_) throw std::bad_alloc();
         left_ -= bytes;
@@ -41,7 +41,7 @@ class CappedMemory final : public json::memory_resource {
         ::operator delete(piece);
         left_ += bytes;
     }
-    bool do_is_equal(const json::memory_resource& other) const noexcept override {
+    bool do_is_equal(const boost::container::pmr::memory_resource& other) const noexcept override {
         return this == &other;
     }
 

@@ -4,6 +4,7 @@
 #include "broker/testkit/request.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <limits>
@@ -219,6 +220,7 @@ std::optional<Answer> FaultRules::add(
     }
     const auto* const name = std::ranges::find(kActionNames, *given);
     const auto action = rule.fault.action = static_cast<FaultAction>(name - kActionNames);
+    request.refuse_null("node connection vhost exchange routing_key queue");
     rule.node = request.number("node", nodes - 1);
     rule.connection = request.text("connection");
     rule.vhost = request.text("vhost");

@@ -32,7 +32,7 @@ function ofNode(node) {
       `${bytes(node.disk_free)} left, less than ${bytes(node.disk_free_limit)}.`],
   ];
   const about = {bad: true, subject: node.name, href: '#/nodes'};
-  for (const problem of node.storage_problems ?? []) {
+  for (const problem of [...node.storage_problems ?? [], ...node.login_problems ?? []]) {
     all.push([problem, true, `reports that ${problem}.`]);
   }
   return all.filter(([, is]) => is).map(([kind, , text]) =>

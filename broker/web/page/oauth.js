@@ -10,7 +10,8 @@ import {Refusal, logInWithToken, logOut} from './api.js';
  *            oauth_token_endpoint_params: Record<string, string>,
  *            authorization_endpoint?: string, token_endpoint?: string,
  *            end_session_endpoint?: string}} Server
- * @typedef {{server: Server, state: string, verifier: string, hash: string}} Attempt
+ * @typedef {{server: Server, state: string, verifier: string, nonce: string,
+ *            hash: string}} Attempt
  * @typedef {{server: Server, idToken?: string, refreshToken?: string, refreshAt: number}} Grant
  */
 
@@ -72,7 +73,8 @@ export async function beginLogin(given) {
   const {authorization_endpoint, token_endpoint, end_session_endpoint} = metadata;
   const server = {authorization_endpoint, token_endpoint, end_session_endpoint, ...given};
   /** @type {Attempt} */
-  const attempt = {server, state: random(), verifier: random(), hash: location.hash};
+  const attempt =
+    {server, state: random(), verifier: random(), nonce: random(), hash: location.hash};
   const digest = await crypto.subtle.digest('SHA-256', new TextEncoder().encode(attempt.verifier));
   sessionStorage.setItem(ATTEMPT, JSON.stringify(attempt));
   location.assign(addressOf(server.authorization_endpoint, {
@@ -82,6 +84,7 @@ export async function beginLogin(given) {
     redirect_uri: callback(),
     scope: server.oauth_scopes,
     state: attempt.state,
+    nonce: attempt.nonce,
     code_challenge: base64url(new Uint8Array(digest)),
     code_challenge_method: 'S256',
   }));
@@ -132,6 +135,20 @@ export function keepFresh() {
 }
 
 /**
+ * Returns the claim `nonce` of an ID token, or undefined if there is none that can be read.
+ * @param {string | undefined} token
+ * @returns {unknown}
+ */
+function nonceOf(token) {
+  try {
+    const claims = token?.split('.')[1] ?? '';
+    return JSON.parse(atob(claims.replaceAll('-', '+').replaceAll('_', '/'))).nonce;
+  } catch {
+    return undefined;
+  }
+}
+
+/**
  * Completes the login after the provider has sent the browser back.
  * @returns {Promise<import('./api.js').User>}
  */
@@ -154,6 +171,8 @@ export async function finishLogin() {
     code_verifier: attempt.verifier,
     redirect_uri: callback(),
   });
+  if ((nonceOf(grant.idToken) ?? attempt.nonce) !== attempt.nonce)
+    throw new Refusal(0, 'The identity provider has replied to another login. Try again.');
   const user = await logInWithToken(access);
   sessionStorage.setItem(GRANT, JSON.stringify(grant));
   keepFresh();

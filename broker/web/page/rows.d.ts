@@ -37,6 +37,7 @@ export type ClusterNode = {
   mem_used: number, mem_limit: number, mem_alarm: boolean,
   disk_free: number, disk_free_limit: number, disk_free_alarm: boolean,
   storage_problems?: string[],
+  login_problems?: string[],
   fd_used: number, fd_total: number,
 };
 

@@ -52,7 +52,12 @@ public final class Leveret extends TestBroker implements BeforeAllCallback,
     @Override
     public void afterTestExecution(ExtensionContext context) {
         Throwable failure = context.getExecutionException().orElse(null);
-        if (!isRunning() || failure instanceof TestAbortedException) {
+        if (!isRunning()) {
+            return;
+        }
+        if (failure instanceof TestAbortedException) {
+            // The reset after a skipped test does not fail for rules that a report has shown.
+            report();
             return;
         }
         if (failure != null) {

@@ -182,8 +182,9 @@ public class TestBroker implements AutoCloseable {
      * of 0 fails if an event matches.
      */
     public List<Event> expect(Filter filter) {
-        List<Event> found = events(filter.fields.get("count") != null ? filter : filter.count(1));
-        if (filter.number("count", 1) == 0 && !found.isEmpty()) {
+        int count = (int) filter.number("count", 1);
+        List<Event> found = events(filter.count(count).with("expects_none", count == 0));
+        if (count == 0 && !found.isEmpty()) {
             throw new KitError("expected no event, but " + found.size() + " match", "unexpected");
         }
         return found;
@@ -192,7 +193,7 @@ public class TestBroker implements AutoCloseable {
     /** The name is an exchange, or a queue that is addressed through the default exchange. */
     public List<Message> published(String name) {
         Objects.requireNonNull(name, "name");
-        return events(Filter.kind("publish")).stream().map(Event::message)
+        return events(Filter.kind("publish").with("known_name", name)).stream().map(Event::message)
             .filter(message -> name.equals(message.exchange())
                 || message.exchange().isEmpty() && name.equals(message.routingKey()))
             .collect(toList());
@@ -290,7 +291,7 @@ public class TestBroker implements AutoCloseable {
 
     /** Empties the queues, the record and the rules. Definitions and connections stay. */
     public void reset() {
-        post("/test/reset", Map.of());
+        post("/test/reset", Map.of("verify", true));
     }
 
     /** Returns the last events and the queues as text, or the reason why it cannot. */

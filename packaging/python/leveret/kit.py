@@ -269,6 +269,8 @@ class TestBroker:
         __tracebackhide__ = True
         if "timeout" in where:
             where["timeout_ms"] = _milliseconds(where.pop("timeout"))
+        if where.get("count") == 0:
+            where["expects_none"] = True
         query = where if kind is None else {"kind": kind, **where}
         if predicate is None:
             return [parse_event(one) for one in self.call("POST", "/test/events", query)["events"]]
@@ -294,15 +296,18 @@ class TestBroker:
             query.update(after=reply["last"], count=count - len(found),
                          timeout_ms=_milliseconds(left))
 
-    def expect(self, kind: str | None = None, count: int = 1, timeout: Duration = 5,
+    def expect(self, kind: str | None = None, count: int = 1, timeout: Duration | None = None,
                **where: Any) -> list[Event]:
         """Waits until `count` events match, past ones included, and returns all that do.
 
-        A count of 0 fails if an event matches.
+        The default timeout is five seconds. A count of 0 fails if an event matches now, or
+        within a timeout that is given.
         """
         __tracebackhide__ = True
         _require("count", count, int)
-        found = self.events(kind, count=count, timeout=timeout, **where)
+        if timeout is not None:
+            where["timeout"] = timeout
+        found = self.events(kind, count=count, **where)
         if count == 0 and found:
             raise KitError(f"expected no event, but {len(found)} match", "unexpected")
         return found
@@ -326,8 +331,8 @@ class TestBroker:
             return (name in (None, event.exchange, event.exchange or event.routing_key)
                     and event.message and (predicate is None or predicate(event.message)))
 
-        return [event.message for event in self.events("publish", predicate=is_wanted, **where)
-                if event.message]
+        events = self.events("publish", predicate=is_wanted, known_name=name, **where)
+        return [event.message for event in events if event.message]
 
     def settle(self, timeout: Duration = 5, *, empty: Sequence[str] = (),
                ignore_auto_ack: bool = False, ignore_lost_consumers: bool = False) -> None:
@@ -405,8 +410,12 @@ class TestBroker:
             node.start()
 
     def reset(self) -> None:
-        """Empties the queues, the record and the rules. Definitions and connections stay."""
-        self.call("POST", "/test/reset")
+        """Empties the queues, the record and the rules. Definitions and connections stay.
+
+        It then raises KitError like verify(), unless that or report() has shown the rule.
+        """
+        __tracebackhide__ = True
+        self.call("POST", "/test/reset", {"verify": True})
 
     def report(self) -> str:
         """Returns the last events and the queues as text, or the reason why it cannot."""

@@ -172,7 +172,7 @@ TEST_F(Handshake, RefusedLoginWaitsThreeSecondsWithoutAWord) {
     begin();
     receive(0, start_ok("PLAIN", kPlain, false));
     expect_command<Login>();
-    give(LoginDecided{kId, false, false, false, Bytes("invalid credentials")});
+    give(LoginDecided{.session = kId, .reason = Bytes("invalid credentials")});
     expect_silent_close();
     EXPECT_TRUE(log.contains("login of user 'guest' by PLAIN refused: invalid credentials"));
     EXPECT_FALSE(log.contains("secret"));
@@ -182,7 +182,7 @@ TEST_F(Handshake, RefusedLoginIsToldToClientsThatAskedForIt) {
     begin();
     receive(0, start_ok("PLAIN", kPlain, true));
     expect_command<Login>();
-    give(LoginDecided{kId, false, false, false, Bytes("user can only log in via localhost")});
+    give(LoginDecided{.session = kId, .reason = Bytes("user can only log in via localhost")});
     const auto close = expect<amqp::ConnectionClose>(0);
     EXPECT_EQ(close.reply_code, 403);
     EXPECT_EQ(
@@ -200,7 +200,7 @@ TEST_F(Handshake, NamesOfClientsCannotForgeLogLines) {
     begin();
     receive(0, start_ok("PLAIN", ByteView("\0a\nb\0c", 6), false));
     expect_command<Login>();
-    give(LoginDecided{kId, false, false, false, Bytes("invalid credentials")});
+    give(LoginDecided{.session = kId, .reason = Bytes("invalid credentials")});
     EXPECT_TRUE(log.contains("user 'a\\nb'"));
 }
 

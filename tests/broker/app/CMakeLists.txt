@@ -78,4 +78,6 @@ leveret_command_test(embedding.from_source
     COMMAND ${CMAKE_COMMAND}
         -S ${CMAKE_CURRENT_SOURCE_DIR}/fetch_content -B ${CMAKE_CURRENT_BINARY_DIR}/fetch_content
         -G ${CMAKE_GENERATOR} -DLEVERET_SOURCE=${PROJECT_SOURCE_DIR}
+        -DCMAKE_DISABLE_FIND_PACKAGE_CLI11=ON -DCMAKE_DISABLE_FIND_PACKAGE_spdlog=ON
+        -DCMAKE_DISABLE_FIND_PACKAGE_Python3=ON --no-warn-unused-cli
     LABELS embedding integration)

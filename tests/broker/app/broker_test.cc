@@ -2,6 +2,7 @@
 #include "leveret/broker.h"
 
 #include "broker/amqp_client/client_connection.h"
+#include "leveret/client.h"
 #include "protocol/amqp/frame.h"
 #include "protocol/amqp/method_frame.h"
 #include "tests/broker/net/client_socket.h"
@@ -226,6 +227,28 @@ TEST(Broker, TakenPortNamesItsKey) {
     ASSERT_FALSE(second.has_value());
     EXPECT_NE(second.error().message.find("listeners.tcp.1"), std::string::npos)
         << second.error().message;
+}
+
+TEST(Broker, KeepsItsRelativeDirectoryWhenTheHostMovesOn) {
+    namespace fs = std::filesystem;
+    std::string top = (fs::temp_directory_path() / "leveret-chdir-XXXXXX").string();
+    ASSERT_NE(::mkdtemp(top.data()), nullptr);
+    const fs::path before = fs::current_path();
+    const fs::path elsewhere = fs::path(top) / "elsewhere";
+    fs::create_directories(elsewhere / "queues/journal");
+    fs::current_path(top);
+    {
+        leveret::Broker broker = leveret::Broker::start({.data_dir = "queues"}).value();
+        fs::current_path(elsewhere);
+        auto client = broker.connect().value();
+        EXPECT_TRUE(client.declare_queue("jobs"));
+        // These messages need further files of the journal.
+        for (int i = 0; i < 8; ++i)
+            EXPECT_TRUE(client.publish({.routing_key = "jobs", .body = std::string(1 << 20, 'x')}));
+    }
+    fs::current_path(before);
+    EXPECT_TRUE(fs::is_empty(elsewhere / "queues/journal"));
+    fs::remove_all(top);
 }
 
 TEST(Broker, InMemoryWritesNoFile) {

@@ -5,6 +5,9 @@ endif()
 leveret_test(leveret_client_test
     SOURCES
         client_test.cc
+        embedding_test.cc
+        outcomes_test.cc
+        recovery_test.cc
         scenarios_test.cc
         site.cc
         ${PROJECT_SOURCE_DIR}/tests/broker/net/tls/test_certificates.cc

@@ -181,14 +181,48 @@ TEST(EmbeddedClient, RefusesToWaitOnTheBrokersThread) {
     EXPECT_TRUE(results.take());
 }
 
-TEST(EmbeddedClient, ACommitToAFullQueueIsNacked) {
+TEST(EmbeddedClient, CountsOnlyTheDeliveriesThatAHandlerHasGot) {
     Broker broker = start_in_memory();
-    Client client = broker.connect({.timeout = kPatience}).value();
-    const Table full{{"x-max-length", 0}, {"x-overflow", "reject-publish"}};
-    client.declare_queue("full", {.arguments = full}).value();
-    Transaction transaction = client.transaction();
-    transaction.publish({"", "full"});
-    EXPECT_EQ(code_of(transaction.commit()), ErrorCode::nacked);
+    Client owner = broker.connect().value();
+    owner.declare_queue("jobs", {.type = "quorum", .arguments = {{"x-delivery-limit", 0}}}).value();
+    for (int i = 0; i < 10; ++i) owner.publish({"", "jobs", std::to_string(i)}).value();
+    // Each round prefetches all jobs, and ends after one: by a cancel or a close, with its job
+    // settled or still held.
+    for (int round = 0; round < 4; ++round) {
+        Client client = broker.connect().value();
+        Collector<Delivery> jobs;
+        Collector<Consumer*> started;
+        const auto handler = [&](Delivery job) {
+            Consumer* const self = started.take();
+            if (round < 2) job.ack();
+            round % 2 == 0 ? self->cancel() : static_cast<void>(client.close());
+            jobs.add(std::move(job));
+        };
+        Consumer consumer = client.consume("jobs", {}, handler).value();
+        started.add(&consumer);
+        Delivery job = jobs.take();
+        EXPECT_EQ(job.body(), std::to_string(round));
+        EXPECT_FALSE(job.redelivered());
+        job.ack();
+        client.close().value();
+    }
+    EXPECT_EQ(owner.queue_info("jobs").value().messages, 6u);
+}
+
+TEST(EmbeddedClient, BlamesAReturnOnItsOwnMessageAlthoughTheBrokerStampsIt) {
+    Broker broker =
+        start_in_memory({{"message_interceptors.incoming.set_header_timestamp.overwrite", "true"}});
+    Collector<std::optional<ErrorCode>> results;
+    Client client = broker.connect().value();
+    client.declare_queue("north").value();
+    client.bind({.exchange = "amq.headers", .queue = "north", .arguments = {{"to", 0}}}).value();
+    for (int i = 0; i < 200; ++i) {
+        client.publish(
+            {.exchange = "amq.headers", .properties = {.headers = {{"to", i % 2}}}},
+            [&](const Result<void>& result) { results.add(code_of(result)); });
+    }
+    for (int i = 0; i < 200; ++i)
+        EXPECT_EQ(results.take(), i % 2 == 0 ? std::nullopt : std::optional(ErrorCode::unroutable));
 }
 
 /// Its members are destroyed in the wrong order: the broker first.

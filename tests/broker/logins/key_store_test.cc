@@ -12,8 +12,9 @@ using namespace std::chrono_literals;
 class KeyStoreTest : public testing::Test {
 protected:
     /// Looks for the key, and adds "found" or the refusal to `results_` when the store replies.
-    void find(const Bytes& id) {
-        store_.find(id, [this](const auto& keys) {
+    void find(const Bytes& id, std::size_t token_bytes = 1000) {
+        store_.find(id, token_bytes, [this](const auto& keys) {
+            is_unavailable_ = keys.has_error() && keys.error().kind == ErrorKind::io;
             results_.push_back(keys.has_value() ? "found" : keys.error().message);
         });
     }
@@ -39,6 +40,7 @@ protected:
     }();
     std::deque<std::function<void(Result<Bytes>)>> fetches_;
     std::vector<Bytes> results_;
+    bool is_unavailable_ = false;
     KeyStore store_{provider_, 300s, clock_, log_, [this](const std::string&, auto done) {
                         fetches_.push_back(std::move(done));
                     }};
@@ -63,20 +65,33 @@ TEST_F(KeyStoreTest, FetchesAgainForAKeyThatIsNewerThanTheFetch) {
 
 TEST_F(KeyStoreTest, LimitsFetchesForUnknownKeys) {
     for (int i = 0; i < KeyStore::kFetchBurst; ++i) {
-        find("b");
+        find(std::to_string(i));
         publish("a");
     }
     find("b");
     EXPECT_TRUE(fetches_.empty());
-    EXPECT_EQ(results_.back(), "there is no key 'b'");
+    EXPECT_TRUE(is_unavailable_);
     clock_.advance(KeyStore::kFetchInterval);
     find("b");
     publish("b");
     EXPECT_EQ(results_.back(), "found");
 }
 
+TEST_F(KeyStoreTest, AStaleTokenLeavesAFetchForANewKey) {
+    for (int i = 0; i < 2 * KeyStore::kFetchBurst; ++i) {
+        find("stale");
+        if (!fetches_.empty()) publish("a");
+    }
+    find("new");
+    publish("new");
+    EXPECT_EQ(results_.back(), "found");
+}
+
 TEST_F(KeyStoreTest, LimitsWaitingLogins) {
-    for (std::size_t i = 0; i <= KeyStore::kWaitingMax; ++i) find("a");
+    for (int i = 0; i < 5000; ++i) find("a");
+    find("a", KeyStore::kWaitingBytesMax / 2);
+    find("a", KeyStore::kWaitingBytesMax / 2);
+    EXPECT_TRUE(is_unavailable_);
     EXPECT_EQ(
         results_,
         std::vector<Bytes>{"there is no key 'a': too many logins are waiting for the provider"});

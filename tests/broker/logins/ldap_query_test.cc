@@ -63,6 +63,45 @@ TEST(LdapQuery, MatchesANameLiterally) {
     EXPECT_EQ(evaluated(query, "x|", "other-1").value(), QueryEvaluator::Truth::no);
 }
 
+TEST(LdapQuery, AnUnknownVariableGrantsNothingAtAnyDepth) {
+    const Bytes unknown = R"({equals, "${client_id}", "x"})";
+    const auto grants = [](const Bytes& query) {
+        return evaluated(query, "u", "q").value() == QueryEvaluator::Truth::yes;
+    };
+    EXPECT_FALSE(grants(R"({equals, "${client_id}", "${client_id}"})"));
+    EXPECT_FALSE(grants("{'not', " + unknown + "}"));
+    EXPECT_FALSE(grants("{'not', {'or', [" + unknown + ", {constant, false}]}}"));
+    EXPECT_FALSE(grants("{'not', {'and', [" + unknown + ", {constant, true}]}}"));
+    EXPECT_FALSE(
+        grants("{'not', {'or', [{for, [{client_id, x, " + unknown + "}]}, {constant, false}]}}"));
+    // The result of these two is the same for every value.
+    EXPECT_TRUE(grants("{'or', [" + unknown + ", {constant, true}]}"));
+    EXPECT_TRUE(grants("{'not', {'and', [" + unknown + ", {constant, false}]}}"));
+}
+
+TEST(LdapQuery, IgnoresTheCaseOfTheDomain) {
+    for (const ByteView query :
+         {R"({equals, "CORP", "${ad_domain}"})",
+          R"({match, "${ad_domain}", "^CORP$"})",
+          R"({match, "${name}", "^${ad_domain}-q$"})",
+          R"({for, [{ad_domain, "CORP", {constant, true}}]})"})
+        EXPECT_EQ(evaluated(query, "corp\\u", "CORP-q").value(), QueryEvaluator::Truth::yes)
+            << query;
+    EXPECT_EQ(
+        evaluated(R"({match, "${name}", "^${ad_domain}-q$"})", "corp\\u", "CORP-Q").value(),
+        QueryEvaluator::Truth::no);
+}
+
+TEST(LdapQuery, IgnoresTheCaseOfAUserButNotOfAQueue) {
+    using Truth = QueryEvaluator::Truth;
+    EXPECT_EQ(evaluated(R"({equals, "${username}", "ANN"})", "ann", "q").value(), Truth::yes);
+    for (const ByteView query :
+         {R"({equals, "${name}", "${username}"})",
+          R"({match, "${name}", "^${username}"})",
+          R"({match, "${username}", "^[A-Z]+$"})"})
+        EXPECT_EQ(evaluated(query, "ann", "ANN").value(), Truth::no) << query;
+}
+
 TEST(LdapQuery, AFailureOfTheServerGrantsNothing) {
     for (const ByteView query :
          {R"({'not', {'and', [{exists, "a=b"}, {constant, true}]}})",

@@ -1,6 +1,7 @@
 #include "broker/logins/service_backend.h"
 
 #include "broker/logins/http_user_service.h"
+#include "broker/logins/web_url.h"
 
 #include <gtest/gtest.h>
 
@@ -40,11 +41,10 @@ protected:
         loop_.run_until([&] { return replies_.size() == replies; });
     }
 
-    LoginSettings settings_;
     SystemClock clock_;
     NullLogSink log_;
     EventLoop loop_;
-    BackendContext context_{settings_, clock_, log_, loop_};
+    BackendContext context_{clock_, log_, loop_};
     std::promise<void> opener_;
     std::vector<ServiceReply> replies_;
     std::shared_ptr<ServiceBackend> backend_ = std::make_shared<ServiceBackend>(
@@ -54,8 +54,9 @@ protected:
                 return std::make_shared<GatedConnection>(gate);
             },
             4,
+            std::chrono::hours(1),
             std::chrono::hours(1)},
-        CacheSettings{}, context_);
+        CacheSettings{}, Milliseconds::max(), context_);
 };
 
 TEST_F(ServiceBackendTest, EqualLoginsShareOneRequest) {
@@ -79,12 +80,69 @@ TEST_F(ServiceBackendTest, BoundsPendingLoginsInBytesAndLeavesRoomForPermissions
 }
 
 TEST(ReplyCache, ForgetsByAgeAndBySize) {
-    ReplyCache cache(Milliseconds(10), 10'000);
+    ReplyCache cache(Milliseconds(10), Milliseconds(0), 10'000);
     for (int i = 0; i < 1000; ++i) cache.put(std::to_string(i), {Verdict::allow}, Milliseconds(0));
     EXPECT_LE(cache.bytes(), 10'000u);
     EXPECT_EQ(cache.find("0", Milliseconds(0)), nullptr);
     EXPECT_NE(cache.find("999", Milliseconds(9)), nullptr);
     EXPECT_EQ(cache.find("999", Milliseconds(10)), nullptr);
+}
+
+TEST(ReplyCache, ExtendsOnlyGrantsAndOnlyWithinTheGraceTime) {
+    ReplyCache cache(Milliseconds(10), Milliseconds(100), 10'000);
+    cache.put("granted", {Verdict::allow}, Milliseconds(0));
+    cache.put("refused", {Verdict::deny}, Milliseconds(0));
+    EXPECT_FALSE(cache.extend("refused", Milliseconds(50)));
+    EXPECT_FALSE(cache.extend("unknown", Milliseconds(50)));
+    EXPECT_TRUE(cache.extend("granted", Milliseconds(50)));
+    EXPECT_NE(cache.find("granted", Milliseconds(59)), nullptr);
+    EXPECT_EQ(cache.find("granted", Milliseconds(60)), nullptr);
+    EXPECT_TRUE(cache.extend("granted", Milliseconds(105)));
+    EXPECT_EQ(cache.find("granted", Milliseconds(110)), nullptr);
+    EXPECT_FALSE(cache.extend("granted", Milliseconds(110)));
+}
+
+TEST(ReplyCache, RepliesForEndedLoginsDisplaceNoOthers) {
+    ReplyCache cache(Milliseconds(10), Milliseconds(0), 1'000'000);
+    const auto running = std::make_shared<int>();
+    cache.put("running", {Verdict::allow}, Milliseconds(0), running);
+    for (int i = 0; i < 10'000; ++i)
+        cache.put(std::to_string(i), {Verdict::allow}, Milliseconds(0), std::make_shared<int>());
+    EXPECT_NE(cache.find("running", Milliseconds(0)), nullptr);
+}
+
+TEST(WorkerPool, StartsUrgentJobsInTheirOrderAndThenTheNewestOfTheOthers) {
+    SystemClock clock;
+    EventLoop loop;
+    const std::chrono::hours hour(1);
+    const auto connect = [] {
+        return std::make_shared<GatedConnection>(std::shared_future<void>());
+    };
+    WorkerPool pool(loop, clock, {"test", 1, hour, connect});
+    std::string order;
+    for (const char name : std::string("abcXY")) {
+        const auto done = [&order, name](WorkerPool::Outcome) { order += name; };
+        pool.submit({[](BlockingClient&) {}, done, hour, hour, name < 'a'});
+    }
+    loop.run_until([&] { return order.size() == 5; });
+    EXPECT_EQ(order, "aXYcb");
+}
+
+TEST(Redirect, StaysWithinTheOrigin) {
+    const ByteView url = "https://me:pw@auth.test/a/user?x=1";
+    EXPECT_EQ(redirect_target(url, "user/?x=1"), "https://me:pw@auth.test/a/user/?x=1");
+    EXPECT_EQ(redirect_target(url, "?y"), "https://me:pw@auth.test/a/user?y");
+    for (const ByteView same : {"/b#c", "//auth.test/b", "HTTPS://Auth.Test:443/b"})
+        EXPECT_EQ(redirect_target(url, same), "https://me:pw@auth.test/b") << same;
+    for (const ByteView other :
+         {"",
+          "/a b",
+          "http://auth.test/",
+          "https://auth.test:444/",
+          "//auth.test@other.test/",
+          "https://auth.test.other.test/"})
+        EXPECT_EQ(redirect_target(url, other), std::nullopt) << other;
+    EXPECT_EQ(redirect_target("http://[::1]:80", "@other"), "http://[::1]:80/@other");
 }
 
 TEST(HttpVerdict, ReadsWholeWordsOnly) {

@@ -3,6 +3,8 @@
 #include "broker/core/replication/shard_placement.h"
 #include "cluster/node/start_number.h"
 
+#include <fmt/ranges.h>
+
 #include <algorithm>
 
 namespace lvt::broker::repair {

@@ -1,7 +1,10 @@
 """Queues that three nodes keep, for clients of the nodes that are left."""
 
 import json
+import signal
+import subprocess
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pika
 
@@ -223,6 +226,30 @@ class ReplicatedTest(OperateCase):
         self.assertEqual(
             numbers(0, 1100), self.take(self.connect(third).channel(), 1100)
         )
+
+    def test_a_leaving_node_hands_over_a_replica_that_it_gets_meanwhile(self):
+        cluster = self.cluster(4)
+        home = cluster.nodes[0]
+        self.channel(home).queue_declare("q", durable=True)
+        self.await_member_count(home, 3)
+        members = self.members(home)[0]
+        leaving, stalled = [node for node in cluster.nodes[1:] if self.name(node) in members]
+        # Another shard must be copied to the stalled node, so the handover cannot end.
+        stalled.broker.process.send_signal(signal.SIGSTOP)
+        with ThreadPoolExecutor() as pool:
+            left = pool.submit(self.ctl, leaving, "leave_cluster")
+            await_true(lambda: self.name(leaving) not in self.members(home)[0], home.log)
+            self.ctl(home, "delete_member", "q", self.name(stalled))
+            # The command times out if the node hands the replica over before it votes.
+            subprocess.run(
+                [leveret_broker.LEVERET, "ctl", "--data-dir", home.data, "--timeout=3"]
+                + ["add_member", "q", self.name(leaving)],
+                capture_output=True,
+            )
+            stalled.broker.process.send_signal(signal.SIGCONT)
+            left.result()
+        self.await_member_count(home, 3)
+        self.assertNotIn(self.name(leaving), self.members(home)[0])
 
     def test_a_node_that_joins_gets_its_share_and_may_replace_another(self):
         cluster = Cluster(self.directory, 4, 3, replicate=None)

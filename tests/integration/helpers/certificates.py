@@ -14,6 +14,7 @@ class Authority:
         if above is None:
             self._own = "ca"
             self._openssl("req", "-x509", *_NEW_KEY, "-nodes", "-days", "2", "-subj", f"/CN={name}",
+                          "-addext", "keyUsage=keyCertSign,cRLSign",
                           "-keyout", self.path("ca.key"), "-out", self.path("ca.pem"))
         else:
             self._own = name

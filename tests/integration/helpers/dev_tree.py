@@ -20,5 +20,6 @@ def dev_tree(tree):
         (tools / name).write_text(f"#!/bin/sh\n{command}\n")
         (tools / name).chmod(0o755)
     shutil.copy(ROOT / "dev", tree)
-    (tree / "tests").symlink_to(ROOT / "tests")
+    for folder in ("packaging", "tests"):
+        (tree / folder).symlink_to(ROOT / folder)
     return {**os.environ, "PATH": f"{tools}:{os.environ['PATH']}"}

@@ -112,6 +112,7 @@ class Provider:
         self.claims = {}
         self.lifetime = 3600
         self.denies = False
+        self.id_token = "the-id-token"
         self._codes = {}
         self._refresh_tokens = set()
         self._server = Server(("127.0.0.1", 0), Handler)
@@ -141,9 +142,12 @@ class Provider:
             return 503, {}
         if path == "/realm/.well-known/openid-configuration":
             return 200, {"issuer": self.url, "jwks_uri": f"{self.url}/keys",
+                         "access_token_issuer": "http://adfs.invalid/trust",
                          "authorization_endpoint": f"{self.url}/authorize",
                          "token_endpoint": f"{self.url}/token",
                          "end_session_endpoint": f"{self.url}/logout"}
+        if path == "/realm/moved":
+            return 302, "keys"
         if path == "/realm/keys":
             return 200, {"keys": [key.jwk for key in self.keys]}
         if path == "/realm/authorize":
@@ -176,7 +180,7 @@ class Provider:
         self._refresh_tokens.add(refresh_token)
         return 200, {"access_token": self.keys[0].token(**self.claims), "token_type": "Bearer",
                      "expires_in": self.lifetime, "refresh_token": refresh_token,
-                     "id_token": "the-id-token"}
+                     "id_token": self.id_token}
 
 
 def connect(port, token, vhost="/", user="ignored"):
@@ -190,7 +194,7 @@ def login_code(port, token, vhost="/", user="ignored"):
     try:
         connect(port, token, vhost, user).close()
     except pika.exceptions.AMQPConnectionError as refusal:
-        return next(code for code in (403, 530) if f"({code})" in repr(refusal))
+        return next(code for code in (320, 403, 530) if f"({code})" in repr(refusal))
     return 200
 
 

@@ -138,6 +138,32 @@ class Record(PrimitivesCase):
         self.post("/test/reset")
         self.assertEqual([], self.events())
 
+    def test_a_check_for_absence_cannot_pass_by_mistake(self):
+        self.start()
+        self.declare("q")
+
+        def unwanted(kind, **where):
+            return self.post("/test/events", kind=kind, expects_none=True, **where)["events"]
+
+        with ThreadPoolExecutor() as pool:
+            waiting = pool.submit(unwanted, "publish", timeout_ms=5000)
+            self.publish("q", "late")
+            self.assertEqual(["late"], [event["body"] for event in waiting.result()])
+        self.assertEqual([], unwanted("drop", queue="q"))
+        self.assertEqual([], unwanted("declare", queue="qq"))
+        for body in ({"expects_none": True, "queue": "qq"}, {"known_name": "qq"}):
+            self.assertIn("has ever had the name 'qq'", self.refusal("/test/events", **body))
+        self.assertIn("has no value", self.refusal("/test/events", message_id=None))
+        self.assertIn("has no value", self.refusal("/test/faults", do="nack", queue=None))
+
+    def test_a_reset_fails_once_for_a_rule_that_has_not_fired(self):
+        self.start()
+        self.post("/test/faults", do="nack")
+        self.assertRegex(self.refusal("/test/reset", verify=True), "^unfired: ")
+        self.post("/test/faults", do="nack")
+        self.assertRegex(self.refusal("/test/verify"), "^unfired: ")
+        self.post("/test/reset", verify=True)
+
 
 class Settle(PrimitivesCase):
     def test_it_waits_for_a_chain_of_workers(self):

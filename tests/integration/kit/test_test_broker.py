@@ -156,7 +156,8 @@ class Guards(KitCase):
         for call, body, status, reason in (
                 ("POST /test/settle", "{", 400, "not JSON"),
                 ("POST /test/settle", "[]", 400, "object"),
-                ("POST /test/reset", {"all": True}, 400, "unknown field 'all'"),
+                ("POST /test/heal", {"all": True}, 400, "unknown field 'all'"),
+                ("POST /test/reset", {"all": True}, 400, "unknown key 'all'"),
                 ("POST /test/nodes/0", {"do": "burn"}, 400, "got 'burn'"),
                 ("POST /test/nodes/0", {"do": "isolate"}, 400, "needs a cluster"),
                 ("POST /test/nodes/1", {"do": "stop"}, 404, "no node '1'"),

@@ -33,6 +33,10 @@ def queues(peer):
     return [row["name"] for row in peer.do("GET", "/queues")]
 
 
+def pointers(peer):
+    return [row["name"] for row in peer.do("GET", "/exchanges") if row["name"].startswith("shovel")]
+
+
 @needs_own_broker
 class OwnQueueName(unittest.TestCase):
     def unnamed(self):
@@ -54,7 +58,60 @@ class OwnQueueName(unittest.TestCase):
             self.assertEqual(numbers(3), bodies(receive(edge.channel(), 3)))
             self.assertEqual([first], queues(central))
             edge.do("DELETE", "/parameters/shovel/%2F/s")
-            eventually(lambda: not queues(central))
+            eventually(lambda: not queues(central) and not pointers(central))
+
+    def lose_data(self, edge):
+        edge.broker.stop()
+        shutil.rmtree(edge.broker.data_dir)
+        edge.start()
+
+    def test_the_pointer_follows_a_changed_binding(self):
+        central, edge = Leveret(self, "central"), Leveret(self, "edge")
+        first = define(edge, central.uri)
+        old = pointers(central)
+        define(edge, central.uri, **{"src-exchange-key": "new"})
+        eventually(lambda: pointers(central) not in (old, []))
+        self.lose_data(edge)
+        self.assertNotEqual(first, define(edge, central.uri))
+        self.lose_data(edge)
+        self.assertEqual(first, define(edge, central.uri, **{"src-exchange-key": "new"}))
+
+    def test_a_stored_queue_gets_a_pointer_for_a_new_identity(self):
+        central, edge = Leveret(self, "central"), Leveret(self, "edge")
+        first = define(edge, central.uri)
+        edge.broker.stop()
+        edge.broker.settings = [*edge.broker.settings, "shovel.identity=edge"]
+        edge.start()
+        own_queue(edge)
+        self.lose_data(edge)
+        self.assertEqual(first, define(edge, central.uri))
+
+    def test_a_policy_for_all_but_generated_names_spares_the_queue(self):
+        central, edge = Leveret(self, "central"), Leveret(self, "edge")
+        central.do("PUT", "/policies/%2F/short", {
+            "pattern": r"^(?!amq\.)", "definition": {"max-length": 1}})
+        define(edge, central.uri)
+        edge.broker.stop()
+        broadcast(central, 3)
+        edge.start()
+        self.assertEqual(numbers(3), bodies(receive(edge.channel(), 3)))
+
+    def test_a_pointer_at_a_missing_queue_is_replaced_and_a_foreign_one_is_ignored(self):
+        central, edge = Leveret(self, "central"), Leveret(self, "edge")
+        channel = central.channel()
+        channel.queue_declare("foreign", durable=True)
+        define(edge, central.uri)
+        pointer, = pointers(central)
+        for target in ("amq.gen-missing", "foreign"):
+            edge.do("DELETE", "/parameters/shovel/%2F/s")
+            eventually(lambda: not pointers(central))
+            channel.exchange_declare(pointer, "fanout", durable=True, auto_delete=True,
+                                     internal=True, arguments={"alternate-exchange": target})
+            own = define(edge, central.uri)
+            self.assertEqual([own, "foreign"], sorted(queues(central)))
+            arguments = central.do("GET", f"/exchanges/%2F/{pointer}")["arguments"]
+            self.assertEqual(
+                target if target == "foreign" else own, arguments["alternate-exchange"])
 
     def test_different_brokers_and_shovels_have_different_queues(self):
         central = Leveret(self, "central")
@@ -107,6 +164,26 @@ class OwnQueueName(unittest.TestCase):
         self.assertEqual(first, own_queue(moved))
         self.assertNotEqual(first, define(new, central.uri))
 
+    def test_a_broker_with_another_name_leaves_the_queue_of_the_last_one_in_its_place(self):
+        central, edge = Leveret(self, "central"), Leveret(self, "edge")
+        first = define(edge, central.uri)
+        edge.broker.settings = [*edge.broker.settings, "node_name=rabbit@another"]
+        self.lose_data(edge)
+        self.assertNotEqual(first, define(edge, central.uri))
+
+    def test_a_stale_consumer_neither_keeps_a_pointer_nor_a_deleted_queue(self):
+        central, edge = Leveret(self, "central"), Leveret(self, "edge")
+        first = define(edge, central.uri)
+        central.channel().basic_consume(first, lambda *_: None)
+        self.lose_data(edge)
+        second = define(edge, central.uri)
+        self.lose_data(edge)
+        self.assertEqual(second, define(edge, central.uri))
+        central.channel().basic_consume(second, lambda *_: None)
+        eventually(lambda: "second consumer" in edge.do("GET", "/shovels")[0].get("warning", ""))
+        edge.do("DELETE", "/parameters/shovel/%2F/s")
+        eventually(lambda: queues(central) == [first])
+
     def test_a_broker_with_the_same_identity_takes_the_queue_over(self):
         central = Leveret(self, "central")
         old, new = (Leveret(self, name, f"node_name=rabbit@{name}", "shovel.identity=edge")
@@ -130,6 +207,28 @@ class OwnQueueName(unittest.TestCase):
         new.do("DELETE", "/parameters/shovel/%2F/s")
         eventually(lambda: not queues(central))
 
+    def test_a_deleted_shovel_leaves_the_backlog_of_another_instance(self):
+        central = Leveret(self, "central")
+        old, new = (Leveret(self, name, "shovel.identity=edge") for name in ("old", "new"))
+        define(old, central.uri)
+        old.set("shovel", "s", {"src-uri": central.uri, "src-exchange": "amq.fanout",
+                                "dest-uri": "amqp://127.0.0.1:1", "dest-queue": "q"})
+        eventually(lambda: old.do("GET", "/shovels")[0]["state"] != "running")
+        broadcast(central, 3)
+        opened = central.broker.log_text().count("opens vhost")
+        old.do("DELETE", "/parameters/shovel/%2F/s")
+        # The clean-up has a connection of its own, and has ended when that has closed.
+        eventually(lambda: central.broker.log_text().count("opens vhost") > opened)
+        eventually(lambda: len(central.do("GET", "/connections")) == 1)
+        define(new, central.uri)
+        self.assertEqual(numbers(3), bodies(receive(new.channel(), 3)))
+
+    def test_other_arguments_get_another_queue_after_a_loss_of_data(self):
+        central, edge = Leveret(self, "central"), Leveret(self, "edge")
+        first = define(edge, central.uri, **{"src-queue-args": {"x-max-length": 1}})
+        self.lose_data(edge)
+        self.assertNotEqual(first, define(edge, central.uri))
+
     def test_a_broker_keeps_its_queue_beside_a_dead_consumer(self):
         central, edge = Leveret(self, "central"), Leveret(self, "edge")
         first = define(edge, central.uri)
@@ -143,7 +242,7 @@ class OwnQueueName(unittest.TestCase):
         self.assertEqual(first, own_queue(edge))
         self.assertEqual(numbers(3), bodies(receive(edge.channel(), 3)))
 
-    def test_the_source_names_the_queue_if_a_permission_is_missing(self):
+    def test_a_user_who_may_use_only_generated_names_needs_no_pointer(self):
         central, edge = Leveret(self, "central"), Leveret(self, "edge")
         rights = ("configure", "write", "read")
         for user in rights:
@@ -152,8 +251,9 @@ class OwnQueueName(unittest.TestCase):
                 **dict.fromkeys(rights, ".*"), user: r"^amq\."})
             define(edge, f"amqp://{user}:pw@127.0.0.1:{central.port}", user)
         self.assertEqual(["amq.gen-"] * 3, [name[:8] for name in queues(central)])
+        self.assertEqual(1, len(pointers(central)))  # The user "write" may declare one.
 
-    def test_the_queue_is_neither_exported_nor_imported(self):
+    def test_the_queue_is_not_exported_but_an_earlier_export_keeps_it(self):
         peer = Leveret(self, "one")
         own = define(peer, "amqp://")
         peer.channel().queue_bind("q", "amq.direct", "kept")
@@ -161,10 +261,11 @@ class OwnQueueName(unittest.TestCase):
             exported = peer.do("GET", path)
             self.assertEqual(["q"], [row["name"] for row in exported["queues"]])
             self.assertEqual(["q"], [row["destination"] for row in exported["bindings"]])
+            self.assertEqual([], exported["exchanges"])
         peer.do("POST", "/definitions", {
             "queues": [{"vhost": "/", "name": "amq.gen-old", "arguments": {"x-shovel-name": "s"}}],
             "bindings": [{"vhost": "/", "source": "amq.fanout", "destination": "amq.gen-old"}]})
-        self.assertEqual(["q", own], queues(peer))
+        self.assertEqual({"q", own, "amq.gen-old"}, set(queues(peer)))
 
     def test_a_queue_that_version_0_4_0_named_is_adopted(self):
         directory = self.enterContext(tempfile.TemporaryDirectory())

@@ -44,7 +44,7 @@ def _entries():
 class Slapd:
     """It accepts any name with an empty password, as RFC 4513 allows."""
 
-    def __init__(self, directory, certificate=None):
+    def __init__(self, directory, certificate=None, settings=()):
         self.holders = PortHolder(), PortHolder()
         self.port, self.tls_port = (one.number for one in self.holders)
         self.file = directory / "slapd.conf"
@@ -57,7 +57,8 @@ class Slapd:
                       f"TLSCertificateKeyFile {certificate[1]}"]
         (directory / "ldap").mkdir()
         self.file.write_text("\n".join([
-            *lines, "allow bind_anon_dn", "modulepath /usr/lib/ldap", "moduleload back_mdb",
+            *lines, *settings, "allow bind_anon_dn",
+            "modulepath /usr/lib/ldap", "moduleload back_mdb",
             "database mdb", f"suffix {BASE}", f"directory {directory / 'ldap'}", "dbnosync", ""]))
         subprocess.run(["/usr/sbin/slapadd", "-q", "-f", self.file], check=True, text=True,
                        input="\n\n".join(_entries()) + "\n")
@@ -122,6 +123,11 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         kind = self.path.partition("?")[0].strip("/")
         fields = dict(urllib.parse.parse_qsl(form, keep_blank_values=True))
         service.requests.append((self.command, kind, fields))
+        if redirect := service.redirect(self.path):
+            self.send_response(redirect[0])
+            self.send_header("Location", redirect[1])
+            self.send_header("Content-Length", "0")
+            return self.end_headers()
         if service.holds(kind, fields):
             service.released.wait()
         answer = service.answer(kind, fields)
@@ -149,6 +155,8 @@ class HttpService:
         self.requests = []
         self.answer = usual_answer
         self.holds = lambda kind, fields: False
+        # It may return a status and a location.
+        self.redirect = lambda path: None
         self.released = threading.Event()
         self.server = _Server(("127.0.0.1", 0), _Handler)
         self.server.service = self

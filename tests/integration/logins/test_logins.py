@@ -1,11 +1,10 @@
 """Logins by an HTTP service and by LDAP, with a real slapd."""
 
 import json
+import os
 import queue
 import socket
 import subprocess
-import tempfile
-import threading
 import urllib.request
 from pathlib import Path
 
@@ -18,87 +17,12 @@ import leveret_broker
 import login_decisions
 from certificates import Authority
 from cluster_nodes import OperateCase, PortHolder, await_true, hang_up
-from leveret_broker import LEVERET, Broker, needs_own_broker
+from leveret_broker import needs_own_broker
+from login_case import BOTH, PATIENT, LoginCase
 from login_decisions import CASES, connect, opens
-from login_services import GROUPS, PEOPLE, HttpService, Slapd, usual_answer
+from login_services import GROUPS, PEOPLE, HttpService, usual_answer
 from management_api import ManagementCase
 from raw_stomp import RawStomp
-
-# No request times out, however slow the machine is.
-PATIENT = ["auth_http.request_timeout=3600000", "auth_ldap.timeout=3600000",
-           "handshake_timeout=3600000", "login_failure_delay=0", "management.tcp.ip=127.0.0.1",
-           "management.tcp.port=0"]
-BOTH = ["auth_backends.1=internal", "auth_backends.2=http"]
-
-
-@needs_own_broker
-class LoginCase(ManagementCase):
-    def setUp(self):
-        scratch = tempfile.TemporaryDirectory(prefix="leveret-logins-")
-        self.addCleanup(scratch.cleanup)
-        self.directory = Path(scratch.name)
-        self.brokers = 0
-
-    def start(self, *settings, advanced=None, env=None):
-        self.brokers += 1
-        env = dict(env or {})
-        if advanced:
-            (self.directory / "advanced.config").write_text(advanced)
-            env["RABBITMQ_ADVANCED_CONFIG_FILE"] = str(self.directory / "advanced.config")
-        self.broker = Broker(self.directory / f"data{self.brokers}",
-                             [*PATIENT, "log.console.level=debug", *settings], env)
-        self.addCleanup(self.broker.log.close)
-        self.broker.start()
-        self.addCleanup(self.end_broker, self.broker)
-
-    def http_service(self, certificate=None):
-        self.service = HttpService(certificate)
-        self.addCleanup(self.service.close)
-        return self.service.settings
-
-    def ldap_server(self, certificate=None):
-        self.slapd = Slapd(self.directory, certificate)
-        self.addCleanup(self.slapd.close)
-        return ["auth_backends.1=ldap", "auth_ldap.servers.1=127.0.0.1",
-                f"auth_ldap.port={self.slapd.port}",
-                f"auth_ldap.user_dn_pattern=uid=${{username}},{PEOPLE}"]
-
-    def ctl(self, *words):
-        done = subprocess.run([LEVERET, "ctl", "--data-dir", self.broker.data_dir, "-q", *words],
-                              capture_output=True, text=True)
-        return done.stdout + done.stderr
-
-    def refusal(self, user, password):
-        self.assertEqual("login refused", opens(self.broker.port, user, password))
-        return self.ctl("authenticate_user", user, password)
-
-    def log_in(self, user, password=None):
-        connection = connect(self.broker.port, user, password or f"pw-{user}")
-        self.addCleanup(hang_up, connection)
-        return connection
-
-    def in_background(self, work):
-        """Returns a function that waits for the result, which may be an exception."""
-        results = []
-
-        def run():
-            try:
-                results.append(work())
-            except Exception as error:
-                results.append(error)
-
-        thread = threading.Thread(target=run, daemon=True)
-        thread.start()
-        return lambda: thread.join() or results[0]
-
-    def threads(self):
-        names = []
-        for task in Path(f"/proc/{self.broker.process.pid}/task").glob("*/comm"):
-            try:
-                names.append(task.read_text().strip())
-            except OSError:
-                pass  # The thread has ended.
-        return [name for name in names if "logins" in name]
 
 
 class LikeRabbitMq(LoginCase):
@@ -172,6 +96,8 @@ class Http(LoginCase):
             self.assertIn(reason, said)
             self.broker.await_log(reason)
             self.assertNotIn("s3cret", said + self.broker.log_text())
+        self.done(503, "GET", "/whoami", user="u")
+        self.service.answer = usual_answer
         self.refused(401, "not_authorized", "Login failed", "GET", "/whoami", user="u")
 
     def test_a_frozen_service_delays_no_other_client_nor_the_stop(self):
@@ -210,6 +136,31 @@ class Http(LoginCase):
             channel.basic_publish("amq.topic", f"key{number % 30}", b"%d" % number)
         self.assertEqual(list(range(200)), [
             int(body) for _, (_, _, body) in zip(range(200), channel.consume("q", auto_ack=True))])
+
+    def test_follows_redirects_within_the_origin(self):
+        settings = [*self.http_service(), "auth_backends.1=http"]
+        for method, status in (("get", 301), ("post", 302), ("post", 308)):
+            self.service.redirect = lambda path, status=status: (
+                None if path.partition("?")[0].endswith("/") else
+                (status, "/?".join(path.partition("?")[::2])))
+            self.start(*settings, f"auth_http.http_method={method}")
+            self.log_in("bob")
+        other = HttpService()
+        self.addCleanup(other.close)
+        self.service.redirect = lambda path: (307, other.url + path)
+        self.assertIn("redirects to another", self.refusal("bob", "pw-bob"))
+        self.assertEqual([], other.requests)
+        self.service.redirect = lambda path: (307, path)
+        self.assertIn("redirects more than 5 times", self.refusal("bob", "pw-bob"))
+
+    def test_sni_names_the_certificate(self):
+        authority = Authority(self.directory)
+        settings = [*self.http_service(authority.issue("service", names="DNS:auth.invalid")),
+                    "auth_backends.1=http", f"auth_http.ssl_options.cacertfile={authority.file}"]
+        self.start(*settings)
+        self.assertIn("certificate", self.refusal("bob", "pw-bob"))
+        self.start(*settings, "auth_http.ssl_options.sni=auth.invalid")
+        self.log_in("bob")
 
     def test_cacertfile_replaces_the_authorities_of_the_system(self):
         (self.directory / "other").mkdir()
@@ -314,6 +265,17 @@ class OtherProtocols(LoginCase):
         self.assertEqual((128,), events.get())
         self.assertEqual({"device"}, {one[2]["variable_map.client_id"]
                                       for one in self.service.requests if one[1] == "topic"})
+        self.assertEqual({("device", "/")}, {(one[2]["client_id"], one[2]["vhost"])
+                                             for one in self.service.requests if one[1] != "topic"})
+
+    def test_the_cache_does_not_lend_one_device_the_login_of_another(self):
+        self.start(*self.http_service(), "auth_backends.1=cache", "auth_cache.cached_backend=http",
+                   "auth_cache.cache_ttl=3600000", "mqtt.listeners.tcp.1=127.0.0.1:0")
+        for refused, code in (("user", 4), ("vhost", 5)):
+            self.service.answer = lambda kind, fields, refused=refused: (
+                "deny" if kind == refused and fields["client_id"] != "own" else "allow")
+            self.assertEqual(0, self.mqtt_code("own", "bob", "pw-bob"))
+            self.assertEqual(code, self.mqtt_code("other", "bob", "pw-bob"))
 
 
 class SameName(LoginCase):
@@ -434,6 +396,110 @@ class Ldap(LoginCase):
         authority.issue("slapd", names="DNS:elsewhere.invalid")
         self.slapd.start()
         self.assertIn("TLS failed", self.refusal("bob", "pw-bob"))
+
+    def test_the_certificate_has_the_configured_name_and_may_be_renewed(self):
+        authority = Authority(self.directory)
+        identity = authority.issue("slapd", names="DNS:localhost,DNS:ldap.invalid")
+        trusted = self.directory / "trusted.pem"
+        trusted.write_text("")
+        settings = [*self.ldap_server(identity), "auth_ldap.use_starttls=true",
+                    f"auth_ldap.ssl_options.cacertfile={trusted}"]
+        self.start(*settings, "auth_ldap.servers.1=localhost")
+        self.assertIn(f"cannot use {trusted}", self.ctl("check_login_backends"))
+        trusted.write_text(Path(authority.file).read_text())
+        os.utime(trusted, (1, 1))
+        self.log_in("bob")
+        for name, result in (("ldap.invalid", "open"), ("none", "open"),
+                             ("other", "login refused")):
+            self.start(*settings, f"auth_ldap.ssl_options.sni={name}")
+            self.assertEqual(result, opens(self.broker.port, "bob", "pw-bob"), name)
+
+    def old_server(self, priorities):
+        if "gnutls" not in subprocess.check_output(["ldd", "/usr/sbin/slapd"], text=True):
+            self.skipTest("this slapd has another syntax for versions")
+        authority = Authority(self.directory)
+        only = [f"TLSCipherSuite NORMAL:-VERS-ALL:{priorities}"]
+        return [*self.ldap_server(authority.issue("slapd"), only), "auth_ldap.use_starttls=true",
+                f"auth_ldap.ssl_options.cacertfile={authority.file}"]
+
+    def test_an_old_version_of_tls_works_unless_newer_ones_are_named(self):
+        settings = self.old_server("+VERS-TLS1.0:%DISABLE_SAFE_RENEGOTIATION")
+        self.start(*settings)
+        self.log_in("bob")
+        self.start(*settings, "auth_ldap.ssl_options.versions.1=tlsv1.2")
+        self.assertIn("TLS failed", self.refusal("bob", "pw-bob"))
+
+    def test_a_handshake_may_be_signed_with_sha1(self):
+        self.start(*self.old_server("+VERS-TLS1.2:-RSA:-SIGN-ALL:+SIGN-RSA-SHA1:+SIGN-ECDSA-SHA1"))
+        self.log_in("bob")
+
+    def test_a_server_that_hangs_in_the_tls_handshake_is_passed_over(self):
+        authority = Authority(self.directory)
+        settings = self.ldap_server(authority.issue("slapd"))
+        hung = socket.create_server(("127.0.0.2", self.slapd.tls_port))
+        self.addCleanup(hung.close)
+        self.start(*settings, "auth_ldap.servers.1=127.0.0.2", "auth_ldap.servers.2=127.0.0.1",
+                   "auth_ldap.use_ssl=true", f"auth_ldap.port={self.slapd.tls_port}",
+                   f"auth_ldap.ssl_options.cacertfile={authority.file}", "auth_ldap.timeout=1000",
+                   "auth_ldap.idle_timeout=0")
+        await_true(lambda: opens(self.broker.port, "bob", "pw-bob") == "open", self.broker.log_text)
+        await_true(lambda: not self.threads(), lambda: "an idle connection stays open")
+
+    def test_a_notice_of_disconnection_accepts_no_bind(self):
+        server = socket.create_server(("127.0.0.1", 0))
+        self.addCleanup(server.close)
+        self.start("auth_backends.1=ldap", "auth_ldap.servers.1=127.0.0.1",
+                   f"auth_ldap.port={server.getsockname()[1]}")
+        result = self.in_background(lambda: self.ctl("authenticate_user", "bob", "wrong"))
+        with server.accept()[0] as connection:
+            connection.recv(4096)
+            # This is message 0, an extended response with the code "success".
+            connection.sendall(bytes.fromhex("3024020100781f0a0100040004008a16")
+                               + b"1.3.6.1.4.1.1466.20036")
+        self.assertIn("ldap: failed: 127.0.0.1: bind: ", result())
+        self.ctl("authenticate_user", "\a", "x")
+        self.assertIn("do not work", self.ctl("check_login_backends"))
+
+    def test_a_directory_may_allow_only_binds(self):
+        self.start(*self.ldap_server(settings=["restrict search"]), self.tags)
+        self.assertEqual("carol", self.name_of("Carol", "pw-Carol"))
+
+    def test_a_group_on_another_server_has_no_members(self):
+        far, near = '{in_group, "cn=x,dc=partner"}', f'{{in_group, "cn=staff,{GROUPS}"}}'
+        self.start(*self.ldap_server(settings=["referral ldap://127.0.0.1:1"]),
+                   f"auth_ldap.queries.tags=[{{administrator, {far}}}, {{management, {near}}}]",
+                   f"auth_ldap.queries.vhost_access={{'or', [{far}, {near}]}}")
+        self.assertEqual(["management"], self.get("/whoami", user="bob", password="pw-bob")["tags"])
+        self.log_in("bob")
+        self.assertEqual("vhost refused", opens(self.broker.port, "alice", "pw-alice"))
+
+    def test_a_ban_holds_for_another_spelling_and_for_a_user_without_an_entry(self):
+        settings = self.ldap_server()
+        self.start(*settings,
+                   """auth_ldap.queries.vhost_access={'not', {equals, "${username}", "carol"}}""")
+        self.assertEqual("vhost refused", opens(self.broker.port, "carol", "pw-Carol"))
+        self.start(*settings, "auth_ldap.user_dn_pattern=${username}",
+                   f"auth_ldap.user_bind_pattern=uid=${{username}},{PEOPLE}",
+                   "auth_ldap.dn_lookup_attribute=uid", f"auth_ldap.dn_lookup_base={GROUPS}",
+                   "auth_ldap.queries.vhost_access="
+                   f"""{{'not', {{in_group, "cn=staff,{GROUPS}"}}}}""")
+        self.assertEqual("vhost refused", opens(self.broker.port, "bob", "pw-bob"))
+
+    def test_the_record_may_have_the_spelling_of_the_client_or_of_the_directory(self):
+        self.start(*self.ldap_server(), "auth_backends.1.authz=internal",
+                   "auth_backends.2=internal")
+        for name in ("carol", "bob"):
+            self.add_user(name, "management")
+        self.assertEqual("carol", self.name_of("carol", "pw-Carol"))
+        self.assertEqual("bob", self.name_of("BOB", "pw-bob"))
+        self.assertEqual("login refused", opens(self.broker.port, "alice", "pw-alice"))
+
+    def test_a_rule_gets_the_client_id_and_refuses_without_one(self):
+        self.start(*self.ldap_server(), "mqtt.listeners.tcp.1=127.0.0.1:0",
+                   """auth_ldap.queries.vhost_access={'not', {equals, "${client_id}", "stolen"}}""")
+        self.assertEqual(0, self.mqtt_code("own", "bob", "pw-bob"))
+        self.assertEqual(5, self.mqtt_code("stolen", "bob", "pw-bob"))
+        self.assertEqual("vhost refused", opens(self.broker.port, "bob", "pw-bob"))
 
     def test_the_next_server_and_a_restarted_one_are_used(self):
         settings = self.ldap_server()

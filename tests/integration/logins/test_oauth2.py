@@ -64,8 +64,8 @@ class TokenCase(BrokerCase):
     def api(self, token, *request):
         return ask_api(self.broker.http_port, f"Bearer {token}", *request)
 
-    def is_refused(self, token, reason):
-        self.assertEqual(403, self.code(token))
+    def is_refused(self, token, reason, code=403):
+        self.assertEqual(code, self.code(token))
         self.broker.await_log(f"oauth2: {reason}")
 
     def raw(self, token):
@@ -163,6 +163,15 @@ class Tokens(TokenCase):
         self.assertEqual("ann", self.api(self.key.token(scope=MANAGER)).json["name"])
         self.assertEqual(401, ask_api(self.broker.http_port, basic("guest", "guest")).status)
         self.assertEqual(401, self.api("guest").status)
+
+    def test_a_provider_may_have_several_issuers(self):
+        self.serve_with_provider("auth_oauth2.additional_issuers.1=https://sts.invalid/tenant/")
+        for issuer in (self.provider.url, "https://sts.invalid/tenant/",
+                       "http://adfs.invalid/trust"):
+            self.assertEqual(200, self.code(self.key.token(iss=issuer)), issuer)
+        self.is_refused(self.key.token(iss="https://sts.invalid/other/"), "issuer is ")
+        self.serve_with_key_file("auth_oauth2.additional_issuers.1=own")
+        self.is_refused(self.key.token(iss="other"), "issuer is other, expected own")
 
     def test_checks_can_be_turned_off(self):
         self.serve_with_provider("auth_oauth2.verify_aud=false", "auth_oauth2.verify_issuer=false")
@@ -278,8 +287,11 @@ class Keys(TokenCase):
     def test_unknown_keys_cause_few_fetches(self):
         self.serve_with_provider()
         begun = time.monotonic()
-        for number in range(60):
-            self.assertEqual(401, self.api(self.key.token(header={"kid": str(number)})).status)
+        statuses = [self.api(self.key.token(header={"kid": str(number)})).status
+                    for number in range(60)]
+        # A key for which no fetch has looked may be valid, so its client is told to try again.
+        self.assertEqual(401, statuses[0])
+        self.assertEqual({401, 503}, set(statuses))
         allowed = 5 + (time.monotonic() - begun + 1) / 5
         self.assertLessEqual(len(self.provider.asked("keys")), allowed)
         self.assertEqual(200, self.code(self.key.token()))
@@ -288,13 +300,14 @@ class Keys(TokenCase):
         self.serve_with_provider()
         self.assertEqual(200, self.code(self.key.token()))
         self.provider.is_down = True
-        self.is_refused(Key("next").token(), "there is no key 'next': cannot fetch keys")
+        self.is_refused(Key("next").token(), "there is no key 'next': cannot fetch keys", 320)
+        self.assertEqual(503, self.api(Key("next").token()).status)
         self.assertEqual(200, self.code(self.key.token()))
 
     def test_a_frozen_provider_times_out(self):
         self.serve_with_provider("auth_oauth2.jwks_timeout=1")
         self.provider.responds.clear()
-        self.is_refused(self.key.token(), "there is no key 'first': cannot fetch keys")
+        self.is_refused(Key("next").token(), "there is no key 'next': cannot fetch keys", 320)
 
     def test_a_frozen_provider_delays_neither_others_nor_a_stop(self):
         """The request's timeout is longer than the test's watchdog."""
@@ -312,12 +325,20 @@ class Keys(TokenCase):
         own = Authority(self.directory)
         trusted = f"auth_oauth2.https.cacertfile={own.file}"
         for name, settings, code in (
-                ("localhost", [trusted], 200), ("other.localhost", [trusted], 403),
-                ("localhost", [], 403),
+                ("localhost", [trusted], 200), ("other.localhost", [trusted], 320),
+                ("localhost", [], 320),
                 ("other.localhost", ["auth_oauth2.https.peer_verification=verify_none"], 200)):
             with self.subTest(name=name, settings=settings):
                 self.serve_with_provider(*settings, identity=own.issue(name, names=f"DNS:{name}"))
                 self.assertEqual(code, self.code(self.key.token()))
+
+    def test_keys_are_fetched_at_the_start_and_behind_a_redirect(self):
+        provider = Provider([self.key])
+        self.addCleanup(provider.close)
+        self.serve(*USUAL, f"auth_oauth2.jwks_uri={provider.url}/moved")
+        await_true(lambda: provider.asked("keys"), self.broker.log_text)
+        self.assertEqual(200, self.code(self.key.token()))
+        self.assertEqual(1, len(provider.asked("keys")))
 
     def test_jwks_uri_needs_no_discovery(self):
         provider = Provider([self.key])
@@ -338,7 +359,7 @@ class SystemAuthorities(TokenCase):
                        'mount --bind "$0" /etc/ssl/certs && exec "$@"', str(system.directory))
         if subprocess.run([*self.prefix, "true"], capture_output=True).returncode != 0:
             self.skipTest("needs a mount namespace")
-        for settings, code in (([], 200), ([f"auth_oauth2.https.cacertfile={own.file}"], 403)):
+        for settings, code in (([], 200), ([f"auth_oauth2.https.cacertfile={own.file}"], 320)):
             self.serve_with_provider(*settings, identity=system.issue("public"))
             self.assertEqual(code, self.code(self.key.token()))
 
@@ -457,9 +478,13 @@ class InACluster(OperateCase):
         self.addCleanup(consumer.socket.close)
         consumer.consume("mine")
         self.assertEqual(b"1", consumer.read_delivery().body)
+        # The token has only its name in common with the internal user.
+        self.ctl(cluster.nodes[0], "delete_user", "guest")
+        channel.basic_publish("", "mine", b"2")
+        self.assertEqual(b"2", consumer.read_delivery().body)
         consumer.send_renewal(key.token(sub="guest", scope="rabbitmq.read:*/theirs"))
         self.assertRegex(consumer.next_event(), "^channel 403 .*queue 'mine'")
-        await_true(lambda: channel.queue_declare("mine", passive=True).method.message_count == 1,
+        await_true(lambda: channel.queue_declare("mine", passive=True).method.message_count == 2,
                    owner.log_text)
 
 

@@ -85,7 +85,8 @@ class ClusterMqtt(OperateCase):
         self.assertEqual(b"online", watcher.message_of(watcher.read()).payload)
         # After a binding of its own, the first node knows the watcher's.
         device.subscribe({"commands": 0})
-        self.ctl(first, "close_all_connections", "maintenance")
+        # With --global it closes only this node's connections, and so not the watcher's.
+        self.ctl(first, "close_all_connections", "--global", "maintenance")
         # An election may repeat the retained message.
         payloads = (watcher.message_of(packet).payload for packet in iter(watcher.read, None))
         self.assertEqual(b"offline", next(one for one in payloads if one != b"online"))

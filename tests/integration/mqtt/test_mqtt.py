@@ -425,6 +425,37 @@ class Refusals(MqttCase):
         self.restart_with("mqtt.allow_anonymous=false")
         self.assertEqual(4, code_from("127.0.0.1"))
 
+    def test_a_client_id_is_no_wildcard(self):
+        self.done(201, "PUT", "/topic-permissions/%2F/guest", {
+            "exchange": "amq.topic", "write": "", "read": "^devices\\.{client_id}"})
+        for client_id, topic_filter in (("*", "devices/+/key"), ("#", "devices/#")):
+            client = self.client(client_id)
+            client.send(client.subscribe_bytes({topic_filter: 1}))
+            self.assertEqual(0x87, client.expect(wire.SUBACK).body[-1], client_id)
+
+    def test_purging_the_retained_messages_needs_configure(self):
+        self.publish(self.client("device"), "plant/setpoint", retain=True)
+        self.add_user("viewer", "management", permissions=False)
+        for configure, status in (("^$", 401), (".*", 204)):
+            self.ask("PUT", "/permissions/%2F/viewer",
+                     {"configure": configure, "write": "^$", "read": ".*"})
+            self.done(status, "DELETE", "/queues/%2F/amq.mqtt.retained/contents", user="viewer",
+                      password="pw")
+
+    def test_a_store_with_entries_is_not_deleted_as_empty(self):
+        self.publish(self.client("device"), "plant/setpoint", retain=True)
+        self.done(400, "DELETE", "/queues/%2F/amq.mqtt.retained?if-empty=true")
+
+    def test_reconnections_do_not_use_up_the_default_delivery_limit(self):
+        self.restart_with("mqtt.durable_queue_type=quorum", "rabbitmq_compatibility=4.2")
+        client = self.client("device", properties=LASTING)
+        client.subscribe({"orders": 1})
+        self.publish(self.client("sender"), "orders")
+        for _ in range(25):
+            client.expect(wire.PUBLISH)
+            client.close()
+            client = self.client("device", present=True, clean=False, properties=LASTING)
+
     def test_topic_permissions(self):
         self.done(201, "PUT", "/topic-permissions/%2F/guest", {
             "exchange": "amq.topic", "write": "^{client_id}\\.", "read": "^{client_id}\\."})

@@ -176,7 +176,7 @@ class Operators(StompCase):
         released.Release("ca987cf").unpack("clean", self.broker.data_dir)
         self.broker.settings += ["mqtt.listeners.tcp.1=127.0.0.1:0"]
         self.broker.start()
-        advice = "to open them, set mqtt.enabled = true and stomp.enabled = true"
+        advice = "to open them, set stomp.enabled = true and mqtt.enabled = true"
         self.broker.await_log(advice)
         self.assertEqual(1, self.broker.log_text().count(advice))
         self.restart_with()

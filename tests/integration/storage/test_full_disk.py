@@ -1,16 +1,13 @@
 """A data volume on which nothing is free: a tmpfs, which only root may mount
 (skipped aloud for others)."""
 
-import subprocess
 import threading
 import unittest
-from pathlib import Path
 
 import raw_amqp
 import small_volume
 from leveret_broker import BrokerCase, needs_own_broker
 
-MB = 1 << 20
 SIZE_MB = 160
 
 
@@ -19,40 +16,13 @@ class FullDisk(BrokerCase):
     durable = True
     settings = ("journal.size=16MB", "disk_free_limit.absolute=1MB")
 
-    def setUp(self):
-        self.volume = None
-        super().setUp()
-
     def new_broker(self):
-        broker = super().new_broker()
-        self.volume = Path(broker.data_dir)
-        self.volume.mkdir(parents=True)
-        mounted = subprocess.run(
-            [
-                "mount",
-                "-t",
-                "tmpfs",
-                "-o",
-                f"size={SIZE_MB}M",
-                "leveret-test",
-                self.volume,
-            ],
-            check=False,
-            capture_output=True,
-            text=True,
-        )
-        if mounted.returncode != 0:
-            self.skipTest(
-                f"nothing can be mounted here: {mounted.stderr.strip()}"
-            )
-        self.addCleanup(
-            subprocess.run, ["umount", "-l", self.volume], check=False
-        )
-        return broker
-
-    def fill(self):
-        """What is free is somebody else's."""
-        small_volume.fill(self.volume / "others")
+        if reason := small_volume.lacks():
+            self.skipTest(reason)
+        # Cleanups run in reverse order, so the broker stops before its volume goes.
+        self.volume = small_volume.SmallVolume(self.directory / "data", f"{SIZE_MB}m")
+        self.addCleanup(self.volume.close)
+        return super().new_broker()
 
     def publish(self, count):
         raw = raw_amqp.RawConnection(self.broker.host_port)
@@ -81,19 +51,19 @@ class FullDisk(BrokerCase):
         total = 5_000
         self.publish(total)
         for start in range(7):
-            self.fill()
+            self.volume.fill()
             self.take(100)
             if start % 2 == 0:
                 self.broker.kill()
             else:
                 self.assertEqual(0, self.broker.stop())
-            self.fill()
+            self.volume.fill()
             self.broker.start()
         self.assertEqual(total - 800, self.take(100))
         publisher = threading.Thread(target=self.publish, args=(100,))
         publisher.start()
         self.broker.await_log("disk alarm set")
-        (self.volume / "others").unlink()
+        self.volume.free()
         publisher.join()
         self.assertEqual(total - 800, self.take(100))
 

@@ -52,6 +52,7 @@ class SingleSignOn(PageCase):
         self.assertEqual(
             ("page", "openid broker", "rabbitmq", f"{self.home}/js/oidc-oauth/login-callback.html"),
             (asked["client_id"], asked["scope"], asked["audience"], asked["redirect_uri"]))
+        self.assertRegex(asked["nonce"], "^[-_a-zA-Z0-9]{43}$")
 
         first = self.stored_login()
         page.until(lambda: self.stored_login() != first, "the token is not refreshed")
@@ -70,6 +71,9 @@ class SingleSignOn(PageCase):
         provider.denies = True
         self.leave_by(BUTTON, "The identity provider replies: access_denied")
         provider.denies = False
+        provider.id_token = provider.keys[0].token(nonce="of another login")
+        self.leave_by(BUTTON, "The identity provider has replied to another login.")
+        provider.id_token = "opaque"
         provider.claims = {"aud": "other"}
         self.leave_by(BUTTON, "The broker rejects the token.")
         provider.claims = {}

@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <memory>
+#include <string>
 
 void report_c_failure(const char* file, int line, const char* condition) {
     ADD_FAILURE_AT(file, line) << condition << "\nlast error: " << leveret_last_error();
@@ -54,6 +55,50 @@ TEST_F(CClient, AFailedConnectLeavesNoClient) {
     leveret_client* other = client;
     EXPECT_NE(leveret_connect(broker.get(), &options, &other), LEVERET_OK);
     EXPECT_EQ(other, nullptr);
+}
+
+TEST_F(CClient, LooksInsideItsBroker) {
+    EXPECT_FALSE(leveret_is_durable(broker.get()));
+    EXPECT_EQ(leveret_backup(broker.get(), "anywhere"), LEVERET_INVALID);
+    const leveret_field limit[]{{.name = "max-length", .type = LEVERET_INTEGER, .integer = 1}, {}};
+    const leveret_policy policy{.name = "cap", .pattern = "jobs", .definition = limit};
+    ASSERT_EQ(leveret_set_policy(broker.get(), &policy), LEVERET_OK);
+    for (const char* const body : {"1", "2"}) {
+        const leveret_message message{.routing_key = "jobs", .body = body, .size = 1};
+        ASSERT_EQ(leveret_publish(client, &message), LEVERET_OK);
+    }
+    std::string seen;
+    const auto note_queue = [](void* text, const leveret_queue_status* queue) {
+        *static_cast<std::string*>(text) += queue->name + std::to_string(queue->ready);
+    };
+    const auto note_body = [](void* text, const leveret_message* message) {
+        static_cast<std::string*>(text)->append(
+            static_cast<const char*>(message->body), message->size);
+    };
+    EXPECT_EQ(leveret_list_queues(broker.get(), note_queue, &seen), LEVERET_OK);
+    EXPECT_EQ(leveret_peek(broker.get(), "jobs", 5, note_body, &seen), LEVERET_OK);
+    EXPECT_EQ(seen, "jobs12");
+    std::uint64_t left = 0;
+    EXPECT_EQ(leveret_retry_messages(broker.get(), "jobs", 0, nullptr, &left), LEVERET_OK);
+    EXPECT_EQ(left, 1u);
+}
+
+TEST_F(CClient, ConnectsInTheBackgroundRetriesLaterAndStops) {
+    const char* const url = leveret_url(broker.get());
+    leveret_client* remote = nullptr;
+    ASSERT_EQ(
+        leveret_connect_in_background(&url, 1, nullptr, nullptr, nullptr, &remote), LEVERET_OK);
+    const leveret_message message{.routing_key = "jobs"};
+    EXPECT_EQ(leveret_publish(remote, &message), LEVERET_OK);
+    for (const std::uint32_t attempt : {1u, 2u}) {
+        leveret_delivery* job = nullptr;
+        EXPECT_EQ(leveret_get(remote, "jobs", 60'000, &job), LEVERET_OK);
+        EXPECT_EQ(job ? leveret_delivery_attempts(job) : 0, attempt);
+        EXPECT_TRUE(leveret_requeue_after(job, 1));
+    }
+    EXPECT_EQ(leveret_stop_client(remote, 60'000), LEVERET_OK);
+    EXPECT_EQ(leveret_publish(remote, &message), LEVERET_CLOSED);
+    leveret_close(remote);
 }
 
 TEST_F(CClient, OutlivesItsBroker) {

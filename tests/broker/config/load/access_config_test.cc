@@ -80,7 +80,7 @@ TEST_F(AccessConfig, ResolvesTheCacheAndHidesTheSecretsOfBackends) {
 TEST_F(AccessConfig, ReadsLdapQueriesFromBlocksAndTerms) {
     file(
         "auth_ldap.queries.tags = '''\n[{a,\n% why\n {constant, true}}]\n'''\n"
-        "auth_backends.1 = ldap\n");
+        "auth_backends.1 = ldap\nauth_ldap.servers.1 = 127.0.0.1\n");
     file(
         R"([{rabbitmq_auth_backend_ldap, [{other_bind, {"cn=a", <<"p">>}},
             {vhost_access_query, {'not', {exists, "a\\,\"\n"}}}]}].)",

@@ -84,25 +84,32 @@ TEST_P(DeduplicatedMovesTest, ADrainPassesTheFilterAtAnyNodeAndThroughAFailover)
     EXPECT_EQ(take_q(nodes.client(2)), (IdList{"a", "drained", "drained"}));
 }
 
-TEST_P(DeduplicatedMovesTest, MoversKeepTheirOriginalsWhileTheLeaderMayBeOld) {
+TEST_P(DeduplicatedMovesTest, AMoveReachesAnUpgradedLeaderWhileVersionsAreMixed) {
     upgrade(FeatureLevel::v0_4);
+    nodes.hide_level(2);
     declare_q(nodes.client(0), caching());
     declare(nodes.client(1), "errors", {});
-    publish_at(1, {"a"}, "errors");
-    EXPECT_EQ(move_errors(1).count, 1u);
+    publish_at(1, {"a"});
     publish_at(1, {"new", "a"}, "errors");
     nodes.advance(Milliseconds{3000});
+    EXPECT_EQ(move_errors(1).count, 2u);
+    EXPECT_EQ(take_q(nodes.client(2)), (IdList{"a", "new", "a"}));
+}
+
+TEST_P(DeduplicatedMovesTest, MoversKeepTheirOriginalsWhileTheLeaderIsOld) {
+    upgrade(FeatureLevel::v0_4);
+    nodes.hide_level(0);
+    declare_q(nodes.client(0), caching());
+    declare(nodes.client(1), "errors", {});
+    publish_at(1, {"a", "a"}, "errors");
     const AdminReply reply = move_errors(1);
-    EXPECT_EQ(std::pair(reply.count, reply.left), std::pair(1ul, 1ul));
+    EXPECT_EQ(std::pair(reply.count, reply.left), std::pair(0ul, 2ul));
     SimClient& drain = drain_at(1);
-    send_job(drain, "a", "known");
-    drain.expect<amqp::BasicNack>();
     send_job(drain, "b", "b");
-    nodes.advance(Milliseconds{100});
-    drain.expect<amqp::BasicAck>();
+    drain.expect<amqp::BasicNack>();
     upgrade();
-    EXPECT_EQ(move_errors(1).count, 1u);
-    EXPECT_EQ(take_q(nodes.client(2)), (IdList{"a", "new", "b", "a"}));
+    EXPECT_EQ(move_errors(1).count, 2u);
+    EXPECT_EQ(take_q(nodes.client(2)), (IdList{"a", "a"}));
 }
 
 TEST_P(DeduplicatedMovesTest, ADelayKeepsWhetherAMessageWasPublishedOrMoved) {
@@ -128,6 +135,7 @@ TEST_P(DeduplicatedMovesTest, ADelayKeepsWhetherAMessageWasPublishedOrMoved) {
 TEST_P(DeduplicatedMovesTest, ATransactionReplacesAJobOnceAndDropsOtherDuplicates) {
     for (const FeatureLevel level : {FeatureLevel::v0_4, FeatureLevel::v0_5}) {
         upgrade(level);
+        if (level == FeatureLevel::v0_4) nodes.hide_level(0);
         declare_q(nodes.client(0), deduplicating());
         for (const std::size_t node : {0u, 1u}) {
             for (const bool consumes : {false, true}) {

@@ -1,5 +1,6 @@
 #include "tests/broker/core/support/sim_cluster.h"
 
+#include "broker/core/peer/peer_item.h"
 #include "broker/core/replication/queue_migration.h"
 #include "broker/core/replication/shard_placement.h"
 #include "broker/core/topology/replicate_parameter.h"
@@ -158,6 +159,16 @@ void SimCluster::join(std::size_t one, std::size_t other) {
     link(one, other);
 }
 
+void SimCluster::hide_level(std::size_t index) {
+    nodes_[index].hides_level = true;
+    for (std::size_t other = 0; other < nodes_.size(); ++other) {
+        if (!joined(index, other)) continue;
+        cut(index, other);
+        join(index, other);
+    }
+    run();
+}
+
 /// Both tell how far they have come.
 void SimCluster::link(std::size_t one, std::size_t other) {
     for (const auto& [at, peer] : {std::pair(one, other), std::pair(other, one)}) {
@@ -189,8 +200,11 @@ void SimCluster::take_frame(std::size_t to, std::size_t from) {
     ASSERT(arrival.has_value());
     if (!arrival->batch) return;
     SimBroker& broker = node(to);
-    const auto done =
-        broker.core().on_peer_batch(nodes_[from].id, *arrival->batch, broker.clock().now());
+    Bytes batch(*arrival->batch);
+    if (const auto at = nodes_[from].hides_level ? batch.find(kLevelKnown) : Bytes::npos;
+        at != Bytes::npos)
+        batch[at] = '?';
+    const auto done = broker.core().on_peer_batch(nodes_[from].id, batch, broker.clock().now());
     ASSERT(done.has_value());
     broker.end_core_turn();
 }

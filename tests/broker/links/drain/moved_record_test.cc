@@ -17,7 +17,7 @@ protected:
 
     /// What a process does that begins: the last one is gone, without a word or after clear().
     MovedRecord open(ByteView boot_id = "boot") const {
-        return std::move(MovedRecord::open(path(), boot_id).value());
+        return MovedRecord::open(path(), boot_id).value();
     }
 
     std::filesystem::path path() const { return directory_ / "a.moved"; }

@@ -1,5 +1,7 @@
 #include "broker/management/api/web_page.h"
 
+#include "broker/management/api/web_files.h"
+
 #include <gtest/gtest.h>
 
 #include <algorithm>
@@ -60,6 +62,24 @@ TEST(WebPage, IsPackedWhereThatIsAccepted) {
     const auto packed = page("/", {{"Accept-Encoding", "gzip"}});
     EXPECT_EQ(header(*packed, "content-encoding"), "gzip");
     EXPECT_LT(packed->body.size(), page("/")->body.size());
+}
+
+TEST(WebPage, ModulesLoseTheirCommentsAndKeepTheirLines) {
+    const WebSource sources[] = {
+        {"index.html", "<!-- modules -->\n{folder}"},
+        {"late.js", "// a notice"},
+        {"main.js",
+         "  // from './late.js'\n/** a\n */\n/** b */ f(); // c\nimport a from './plot.js';"},
+        {"plot.js", "// a notice\nimport('./late.js');"}};
+    const std::vector<WebFile> files = web_files_of(sources);
+    ASSERT_EQ(files.size(), 4u);
+    EXPECT_EQ(files[1].body, "");
+    EXPECT_EQ(files[2].body, "\n\n\n/** b */ f(); // c\nimport a from './plot.js';");
+    EXPECT_EQ(files[3].body, sources[3].text);
+    const auto link = [](const WebFile& file) {
+        return R"(<link rel="modulepreload" href=")" + file.path + "\">\n";
+    };
+    EXPECT_EQ(files[0].body + "/main.js", link(files[2]) + link(files[3]) + files[2].path);
 }
 
 TEST(WebPage, FilesAreRelativeToAFolder) {

@@ -1,0 +1,126 @@
+#include "broker/config/load/optional_file.h"
+
+#include "broker/config/host/text_file.h"
+#include "broker/config/keys/auth_backends.h"
+#include "broker/config/syntax/conf_file.h"
+#include "protocol/base/split.h"
+#include "protocol/base/text.h"
+
+#include <fmt/format.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+
+namespace lvt::broker {
+namespace {
+
+std::optional<uid_t> owner_of_file(const std::filesystem::path& file) {
+    struct stat status {};
+    return ::stat(file.c_str(), &status) == 0 ? std::optional(status.st_uid) : std::nullopt;
+}
+
+/// The file may have been found in a directory such as /tmp, where any user could add settings.
+/// Unless a variable names it, it must belong to root, this user or the owner of another file.
+Result<void> check_owner_of_optional_file(const ConfigSources& sources) {
+    constexpr const char* kVariable = "RABBITMQ_ADVANCED_CONFIG_FILE";
+    const auto named = sources.environment.find(kVariable);
+    if (named != sources.environment.end() && !named->second.empty()) return {};
+    const std::optional<uid_t> owner = owner_of_file(sources.optional_file);
+    const auto has_same_owner = [&](const std::filesystem::path& file) {
+        return file != sources.optional_file && owner_of_file(file) == owner;
+    };
+    if (owner == 0U || owner == ::geteuid() || std::ranges::any_of(sources.files, has_same_owner))
+        return {};
+    return Error{
+        ErrorKind::io,
+        fmt::format(
+            "it has another owner than the main file. To have it read, name it in {}", kVariable)};
+}
+
+/// Returns the backends that the file mentions outside its comments. It returns all of them if the
+/// file has a chain of backends, or cannot be read.
+std::vector<std::string> backends_mentioned_in(const std::filesystem::path& file) {
+    std::vector<std::string> backends{"http", "ldap", "oauth2"};
+    const Result<std::string> text = read_text_file(file, kConfBytesMax);
+    if (text.has_error()) return backends;
+    std::erase_if(backends, [lines = split(*text, '\n')](const std::string& backend) {
+        return std::ranges::none_of(lines, [&backend](std::string_view line) {
+            return !trimmed(line).starts_with('%') &&
+                   (line.find("auth_backend_" + backend) != line.npos ||
+                    line.find("auth_backends") != line.npos);
+        });
+    });
+    return backends;
+}
+
+bool is_about_logins(const std::string& key) {
+    return !backend_of_key(key).empty() || key.find("auth_backends.") != std::string::npos ||
+           key.starts_with("auth_cache.") || key.starts_with("config_entry_decoder.");
+}
+
+/// Returns whether the key can pass the loader, and yet stop or delay the start.
+bool names_port_file_or_peer(const std::string& key) {
+    constexpr std::string_view kPrefixes[] = {
+        "listeners.",
+        "ssl_options.",
+        "definitions.",
+        "load_definitions",
+        "log.dir",
+        "management.listener.",
+        "cluster.",
+        "cluster_formation.",
+        "distribution."};
+    return key == "log.file" || names_port_or_file({}, key) ||
+           std::ranges::any_of(kPrefixes, [&key](auto prefix) { return key.starts_with(prefix); });
+}
+
+/// Returns false if a file is a pipe or the like, which cannot be read a second time.
+bool has_only_regular_files(const ConfigSources& sources) {
+    return std::ranges::all_of(sources.files, [](const std::filesystem::path& file) {
+        std::error_code error;
+        return std::filesystem::is_regular_file(file, error);
+    });
+}
+
+}  // namespace
+
+void drop_unsafe_settings(
+    const std::filesystem::path& optional_file, std::vector<Assignment>& given,
+    std::vector<std::string>& warnings) {
+    if (optional_file.empty()) return;
+    const auto is_its_own = [prefix = optional_file.string() + ':'](const Assignment& one) {
+        return one.source.starts_with(prefix) && !is_about_logins(canonical_key(one.key));
+    };
+    const auto unsafe = std::ranges::find_if(given, [&](const Assignment& one) {
+        return is_its_own(one) && names_port_file_or_peer(canonical_key(one.key));
+    });
+    if (unsafe == given.end()) return;
+    warnings.push_back(fmt::format(
+        "{}: {}: ports, TLS, files and peers belong in the main configuration file, so only the "
+        "settings of login backends are read from this one",
+        unsafe->source,
+        unsafe->key));
+    std::erase_if(given, is_its_own);
+}
+
+Result<Config> load_with_optional_file(const ConfigSources& sources, LoadSources load) {
+    const std::filesystem::path& optional = sources.optional_file;
+    if (optional.empty()) return load(sources, {});
+    Result<void> usable = check_owner_of_optional_file(sources);
+    if (usable.has_value()) {
+        Result<Config> config = load(sources, {});
+        if (config.has_value() || !has_only_regular_files(sources)) return config;
+        usable = config.error();
+    }
+    const std::string why =
+        fmt::format("{} is left out: {}", optional.string(), usable.error().message);
+    ConfigSources others = sources;
+    std::erase(others.files, optional);
+    others.warnings.push_back(why);
+    Result<Config> config = load(others, {why, backends_mentioned_in(optional)});
+    if (config.has_value() || usable.error().kind != ErrorKind::invalid) return config;
+    return usable.error();
+}
+
+}  // namespace lvt::broker

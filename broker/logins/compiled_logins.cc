@@ -1,0 +1,99 @@
+#include "broker/logins/compiled_logins.h"
+
+#include "broker/logins/http_user_service.h"
+#include "broker/logins/ldap/ldap_user_service.h"
+#include "broker/logins/login_keys.h"
+
+#include <fmt/format.h>
+
+namespace lvt::broker {
+
+namespace {
+
+/// A timeout of `infinity` is at least this long, and no shorter than the client's handshake.
+constexpr Milliseconds kInfinityMin{60'000};
+
+Result<CacheSettings> read_cache_settings(const SettingSource& source) {
+    constexpr std::int64_t kMsMax = std::int64_t{365} * 24 * 3600 * 1000;
+    SettingReader reader(source, "auth_cache.");
+    CacheSettings cache;
+    cache.lifetime = Milliseconds(reader.integer("cache_ttl", 0, kMsMax, cache.lifetime.count()));
+    cache.keeps_refusals = reader.flag("cache_refusals", false);
+    cache.outage_grace =
+        Milliseconds(reader.integer("outage_grace", 0, kMsMax, cache.outage_grace.count()));
+    LVT_TRY(reader.finish());
+    return cache;
+}
+
+/// The configuration has left out the entries with backends that the build lacks.
+Result<UserService> make_user_service([[maybe_unused]] ByteView name, const SettingSource& source) {
+#ifndef LEVERET_WITHOUT_LDAP
+    if (name == "ldap") return make_ldap_user_service(source);
+#endif
+    return make_http_user_service(source);
+}
+
+Result<void> compile_backend(
+    const std::string& name, const SettingSource& source, const Result<CacheSettings>& cache,
+    CompiledLogins& out) {
+    if (name == "oauth2") {
+        Result<OAuthSettings> settings = parse_oauth_settings(source.settings);
+        if (settings.has_error()) return settings.error();
+        std::ranges::copy(settings->warnings, std::back_inserter(source.warnings));
+        out.tokens = std::make_shared<const OAuthSettings>(std::move(*settings));
+        return {};
+    }
+    Result<UserService> service = make_user_service(name, source);
+    if (service.has_error()) return service.error();
+    if (cache.has_error()) return cache.error();
+    if (!service->fault.empty())
+        source.warnings.push_back(
+            fmt::format("the backend {} will fail: {}", name, service->fault));
+    out.cache = *cache;
+    out.services.emplace(name, std::move(*service));
+    return {};
+}
+
+bool ldap_grants_everything(const LoginConfig& logins) {
+    const auto decides = [](const ChainEntry& entry) { return entry.authz == "ldap"; };
+    const auto has_query = [&logins](const char* kind) {
+        return logins.settings.contains(fmt::format("auth_ldap.queries.{}_access", kind));
+    };
+    return (std::ranges::any_of(logins.chain, decides) ||
+            std::ranges::any_of(logins.http_chain, decides)) &&
+           !has_query("vhost") && !has_query("resource") && !has_query("topic");
+}
+
+}  // namespace
+
+Result<void> compile_logins(Config& config) {
+    const LoginConfig& logins = config.logins;
+    const Milliseconds handshake = config.handshake_timeout;
+    const SettingSource source{logins.settings, std::max(kInfinityMin, handshake), config.warnings};
+    const Result<CacheSettings> cache =
+        logins.uses("http") || logins.uses("ldap") ? read_cache_settings(source) : CacheSettings{};
+    auto compiled = std::make_shared<CompiledLogins>();
+    compiled->login_wait_max = handshake > Milliseconds(0) ? handshake : Milliseconds::max();
+    for (const std::string name : {"http", "ldap", "oauth2"}) {
+        if (!logins.uses(name)) continue;
+        std::string mistake = logins.lost_rules;
+        if (mistake.empty()) mistake = dangerous_misspelling(logins.settings, name);
+        if (mistake.empty()) {
+            const Result<void> done = compile_backend(name, source, cache, *compiled);
+            if (done.has_value()) continue;
+            if (!logins.admits_internal_users()) return done.error();
+            mistake = done.error().message;
+        }
+        config.warnings.push_back(
+            fmt::format("{}; the backend {} refuses every login", mistake, name));
+        compiled->disabled[name] = std::move(mistake);
+    }
+    if (compiled->services.contains("ldap") && ldap_grants_everything(logins))
+        config.warnings.emplace_back(
+            "LDAP decides permissions without any query, so every user of the directory has every "
+            "permission. Set auth_ldap.queries.vhost_access, or bring along advanced.config");
+    config.logins.compiled = std::move(compiled);
+    return {};
+}
+
+}  // namespace lvt::broker

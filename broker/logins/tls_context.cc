@@ -1,0 +1,98 @@
+#include "broker/logins/tls_context.h"
+
+#include <fmt/format.h>
+#include <openssl/err.h>
+#include <openssl/ssl.h>
+#include <openssl/x509v3.h>
+
+namespace lvt::broker {
+
+namespace {
+
+Error unusable_tls_file(const std::string& file) {
+    return {ErrorKind::io, fmt::format("cannot use {}: {}", file, take_tls_error("unknown error"))};
+}
+
+Result<void> load_authorities(SSL_CTX* context, const std::string& file) {
+    const int loaded = file.empty() ? SSL_CTX_set_default_verify_paths(context)
+                                    : SSL_CTX_load_verify_file(context, file.c_str());
+    if (loaded != 1) return unusable_tls_file(file.empty() ? "the system's authorities" : file);
+    // The file may hold an intermediate authority, or the server's own certificate.
+    X509_STORE_set_flags(SSL_CTX_get_cert_store(context), X509_V_FLAG_PARTIAL_CHAIN);
+    SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nullptr);
+    return {};
+}
+
+Result<void> load_identity(SSL_CTX* context, const BackendTls& tls) {
+    // Without a password, even an empty one, OpenSSL would ask on the terminal.
+    std::string password = tls.key_password;
+    SSL_CTX_set_default_passwd_cb_userdata(context, password.data());
+    const std::string& key = tls.keyfile.empty() ? tls.certfile : tls.keyfile;
+    Result<void> loaded;
+    if (SSL_CTX_use_certificate_chain_file(context, tls.certfile.c_str()) != 1)
+        loaded = unusable_tls_file(tls.certfile);
+    else if (SSL_CTX_use_PrivateKey_file(context, key.c_str(), SSL_FILETYPE_PEM) != 1)
+        loaded = unusable_tls_file(key);
+    SSL_CTX_set_default_passwd_cb_userdata(context, nullptr);
+    return loaded;
+}
+
+/// Debian's OpenSSL leaves the last two out of its default list.
+constexpr const char* kHandshakeSignatures =
+    "ECDSA+SHA256:ECDSA+SHA384:ECDSA+SHA512:ed25519:ed448:"
+    "rsa_pss_pss_sha256:rsa_pss_pss_sha384:rsa_pss_pss_sha512:"
+    "rsa_pss_rsae_sha256:rsa_pss_rsae_sha384:rsa_pss_rsae_sha512:"
+    "RSA+SHA256:RSA+SHA384:RSA+SHA512:ECDSA+SHA1:RSA+SHA1";
+
+/// Accepts any part of a handshake except a Diffie-Hellman group of fewer than 1,024 bits.
+int is_strong_enough(const SSL*, const SSL_CTX*, int part, int security_bits, int, void*, void*) {
+    constexpr int kSecurityBitsMin = 80;
+    return part != SSL_SECOP_TMP_DH || security_bits >= kSecurityBitsMin ? 1 : 0;
+}
+
+/// Directories are often old, so the context accepts what Debian's libldap accepts: TLS 1.0,
+/// handshakes signed with SHA-1, keys of 1,024 bits, and certificates for any purpose. A handshake
+/// still chooses the best that the server offers.
+void accept_old_servers(SSL_CTX* context, const BackendTls& tls) {
+    SSL_CTX_set_options(context, SSL_OP_LEGACY_SERVER_CONNECT | SSL_OP_NO_RENEGOTIATION);
+    SSL_CTX_set_min_proto_version(context, tls.version_min != 0 ? tls.version_min : TLS1_VERSION);
+    SSL_CTX_set_max_proto_version(context, tls.version_max);
+    SSL_CTX_set_security_level(context, 0);
+    SSL_CTX_set_security_callback(context, is_strong_enough);
+    // If the system's OpenSSL lacks one of them, its own list stays.
+    if (SSL_CTX_set1_sigalgs_list(context, kHandshakeSignatures) != 1) ERR_clear_error();
+    X509_VERIFY_PARAM_set_auth_level(SSL_CTX_get0_param(context), 1);
+    X509_VERIFY_PARAM_set_purpose(SSL_CTX_get0_param(context), X509_PURPOSE_ANY);
+}
+
+}  // namespace
+
+std::string take_tls_error(std::string fallback) {
+    const char* const reason = ERR_reason_error_string(ERR_get_error());
+    ERR_clear_error();
+    return reason ? reason : std::move(fallback);
+}
+
+Result<std::shared_ptr<SSL_CTX>> SharedTlsContext::get() {
+    const std::string authorities =
+        tls_.cacertfile.empty() ? X509_get_default_cert_file() : tls_.cacertfile;
+    std::vector<std::filesystem::file_time_type> write_times;
+    for (const std::string* const file : {&authorities, &tls_.certfile, &tls_.keyfile}) {
+        std::error_code ignored;
+        write_times.push_back(std::filesystem::last_write_time(*file, ignored));
+    }
+    const std::lock_guard lock(mutex_);
+    if (context_ && write_times == write_times_) return context_;
+    ERR_clear_error();
+    std::shared_ptr<SSL_CTX> context(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
+    if (!context) return Error{ErrorKind::io, take_tls_error("no memory for TLS")};
+    SSL_CTX_set_mode(context.get(), SSL_MODE_RELEASE_BUFFERS);
+    accept_old_servers(context.get(), tls_);
+    if (tls_.verify_peer) LVT_TRY(load_authorities(context.get(), tls_.cacertfile));
+    if (!tls_.certfile.empty()) LVT_TRY(load_identity(context.get(), tls_));
+    write_times_ = std::move(write_times);
+    context_ = std::move(context);
+    return context_;
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,149 @@
+"""`serve`, `config` and `doctor` apply or report every rule that an operator has written."""
+
+import os
+import socket
+import subprocess
+import unittest
+
+import leveret_broker
+from leveret_broker import LEVERET
+from login_case import LoginCase
+from login_decisions import opens
+from login_services import GROUPS
+
+RULE = f'{{vhost_access_query, {{in_group, "cn=staff,{GROUPS}"}}}}'
+NO_QUERY = "LDAP decides permissions without any query"
+
+
+class Settings(LoginCase):
+    def write(self, *lines, terms=None):
+        self.file = self.directory / "rabbitmq.conf"
+        self.file.write_text("\n".join([*self.ldap, *lines, ""]))
+        if terms:
+            (self.directory / "advanced.config").write_text(
+                f"[{{rabbitmq_auth_backend_ldap, [{terms}]}}].")
+
+    def setUp(self):
+        super().setUp()
+        self.ldap = self.ldap_server()
+
+    def serve(self):
+        self.start(prefix=("sh", "-c", 'exec "$@" --config "$0"', str(self.file)))
+
+    def run_command(self, command):
+        return subprocess.run(
+            [LEVERET, command, "--config", self.file, "--data-dir", self.directory / "unused",
+             "--set", "listeners.tcp.default=127.0.0.1:0"],
+            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
+
+    def is_reported(self, text):
+        for command in ("config", "doctor"):
+            self.assertIn(text, self.run_command(command).stdout, command)
+        self.serve()
+        self.broker.await_log(text)
+
+    def is_disabled(self, text):
+        self.is_reported(text)
+        self.assertIn(text, self.refusal("bob", "pw-bob"))
+        self.assertIn(text, self.ctl("check_login_backends"))
+
+    def test_advanced_config_beside_the_file_is_read(self):
+        self.write()
+        self.is_reported(NO_QUERY)
+        self.assertEqual("open", opens(self.broker.port, "alice", "pw-alice"))
+        self.write(terms=RULE)
+        self.serve()
+        self.log_in("bob")
+        self.assertEqual("vhost refused", opens(self.broker.port, "alice", "pw-alice"))
+        self.assertNotIn(NO_QUERY, self.broker.log_text())
+
+    def test_the_chain_of_advanced_config_replaces_that_of_the_file(self):
+        self.write("auth_backends.2 = internal")
+        (self.directory / "advanced.config").write_text("[{rabbit, [{auth_backends, [ldap]}]}].")
+        self.is_reported("auth_backends.2 has no effect")
+        self.log_in("bob")
+        self.assertEqual("login refused", opens(self.broker.port, "guest", "guest"))
+
+    @unittest.skipIf(os.geteuid() != 0, "only root can give a file away")
+    def test_an_advanced_config_of_another_user_is_not_trusted(self):
+        self.write(terms=RULE)
+        os.chown(self.directory / "advanced.config", 12345, 12345)
+        self.is_disabled("advanced.config is left out: it has another owner")
+
+    def test_a_broken_advanced_config_lets_the_broker_start_and_nobody_in(self):
+        for terms in (RULE[:-1], RULE.replace("in_group", "in_grop")):
+            self.write(terms=terms)
+            self.is_disabled("advanced.config is left out")
+
+    def test_a_broken_advanced_config_with_the_chain_lets_nobody_in(self):
+        self.write()
+        (self.directory / "advanced.config").write_text("[{rabbit, [{auth_backends, [internal]},]")
+        self.is_disabled("advanced.config is left out")
+
+    def test_a_misspelt_key_for_tls_or_a_query_disables_the_backend(self):
+        for key in ("use_startls", "ssl", "start_tls", "ssl_options.cacertfil"):
+            self.write(f"auth_ldap.{key} = true")
+            self.is_disabled(f"auth_ldap.{key}: unknown key; did you mean ")
+        for name in ("vhost_acess_query", "vhost_rule"):
+            self.write(terms=RULE.replace("vhost_access_query", name))
+            self.is_disabled(f"auth_ldap.{name}: unknown key")
+
+    def test_a_broken_advanced_config_without_rules_for_the_backend_leaves_it_on(self):
+        self.write()
+        (self.directory / "advanced.config").write_text(
+            "% rabbitmq_auth_backend_ldap has moved.\n[{rabbitmq_auth_backend_http, [")
+        self.is_reported("advanced.config is left out")
+        self.log_in("bob")
+
+    def test_ports_files_and_peers_in_advanced_config_do_not_stop_the_start(self):
+        busy = self.enterContext(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
+        self.write()
+        (self.directory / "advanced.config").write_text(f"""[
+            {{rabbitmq_auth_backend_ldap, [{RULE}]}},
+            {{rabbit, [{{ssl_listeners, [{{"127.0.0.1", {busy}}}]}},
+                       {{ssl_options, [{{certfile, "/missing"}}, {{keyfile, "/missing"}}]}},
+                       {{loopback_users, []}},
+                       {{load_definitions, "/missing"}}, {{log_root, "/missing"}},
+                       {{cluster_nodes, {{['rabbit@localhost'], disc}}}}]}},
+            {{rabbitmq_management, [{{tcp_config, [{{ip, "127.0.0.1"}}, {{port, {busy}}}]}}]}}].""")
+        self.is_reported("ports, TLS, files and peers belong")
+        self.assertNotIn("advanced.config", "".join(
+            line for line in self.run_command("config").stdout.splitlines()
+            if line.startswith("loopback_users")))
+        self.log_in("bob")
+        self.assertEqual("vhost refused", opens(self.broker.port, "alice", "pw-alice"))
+
+    def test_other_keys_and_variables_cause_a_warning(self):
+        self.write("auth_ldap.log = true", "auth_ldap.ssl_options.depth = 2",
+                   "auth_ldap.use_startls = false", "auth_ldap.servers.access01 = 127.0.0.1",
+                   'auth_ldap.queries.topic_access = {equals, "${colour}", "red"}')
+        self.is_reported("auth_ldap.log has no effect")
+        self.broker.await_log("colour is no variable here")
+        self.log_in("bob")
+
+    def test_what_stops_the_start_fails_the_checks(self):
+        self.write('auth_ldap.queries.vhost_access = {in_grop, "x"}')
+        for command in ("config", "doctor", "serve"):
+            done = self.run_command(command)
+            self.assertNotEqual(0, done.returncode, command)
+            self.assertIn("is not understood", done.stdout, command)
+
+    def test_every_listed_key_is_read(self):
+        """A key that its backend does not read would be reported as having no effect."""
+        keys = [one["key"].replace("$", "1") for one in leveret_broker.tables()["feature_keys"]
+                if one["key"].startswith(("auth_ldap.", "auth_http.", "auth_cache."))
+                and "_bind." not in one["key"]]
+        values = {"use_ssl": "true", "verify": "verify_none", "http_method": "get",
+                  "tags": "[]", "1": "tlsv1.2", "cache_refusals": "true", "use_starttls": "false"}
+        ends = {"_access": "{constant, true}", "_path": "http://127.0.0.1:1/", "_bind": "anon",
+                "file": "/dev/null"}
+        self.write("auth_backends.2 = http", *(
+            "{} = {}".format(key, values.get(key.rpartition(".")[2]) or next(
+                (value for end, value in ends.items() if key.endswith(end)), "1")) for key in keys))
+        done = self.run_command("config")
+        self.assertEqual(0, done.returncode, done.stdout)
+        self.assertNotRegex(done.stdout, "no effect|refuses every login")
+
+
+if __name__ == "__main__":
+    leveret_broker.main()
