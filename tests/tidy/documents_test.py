@@ -6,6 +6,7 @@ import unittest
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
+DOCS = ROOT / "docs"
 LINK = re.compile(r"\]\(([^()\s]+)\)")
 # What a document names in backticks as a path of this tree.
 PATH = re.compile(
@@ -67,9 +68,9 @@ class Documents(unittest.TestCase):
             found.add(page)
             for link in LINK.findall(without_code(page.read_text())):
                 target = (page.parent / link.partition("#")[0]).resolve()
-                if target.is_file() and "docs" in target.parts:
+                if target.is_file() and DOCS in target.parents:
                     ahead.append(target)
-        pages = {page for page in self.pages if "docs" in page.parts}
+        pages = {page for page in self.pages if DOCS in page.parents}
         self.assertEqual(set(), pages - found)
 
     def test_paths_in_documents_are_there(self):

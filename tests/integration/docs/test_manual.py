@@ -6,14 +6,13 @@ import re
 import subprocess
 import sys
 import tempfile
-import types
 import unittest
 from pathlib import Path
-from unittest import mock
 
 import pika
 import yaml
 
+import key_reference
 import leveret_broker
 import manual_blocks
 import manual_reference
@@ -21,7 +20,31 @@ from leveret_broker import LEVERET, ROOT, needs_own_broker
 from manual_blocks import Reader, blocks
 
 DOCS = ROOT / "docs"
-WRITE = "tests/integration/docs/manual_reference.py --write makes it anew"
+TESTS = ROOT / "tests"
+WRITE = "`tests/integration/run docs/manual_reference.py --write` makes it anew"
+# A page that has this link tells its reader to run the commands of that section first.
+CERTIFICATES = "(tls-and-access.md#test-certificates)"
+# This file checks all blocks in these languages. `text` is a diagram or output, and no example.
+CHECKED_LANGUAGES = {"sh", "ini", "erlang", "json", "yaml", "cpp", "cmake", "text"}
+# Page -> language -> the number of blocks that other tests run, and the files of those tests.
+RUN_ELSEWHERE = {
+    "README.md": {"python": (1, ["integration/docs/test_manual.py"])},
+    "c-client.md": {"c": (1, ["packaging/test_c_library.py"])},
+    "install.md": {
+        "": (2, ["packaging/test_wheel.py", "packaging/test_npm.py"]),
+        "c": (1, ["packaging/test_c_library.py"]),
+        "js": (1, ["packaging/test_npm.py"]),
+        "python": (4, ["packaging/test_wheel.py", "packaging/test_c_library.py"]),
+        "xml": (1, ["packaging/test_jar.py"]),
+    },
+    "testing.md": {
+        "c": (1, ["packaging/test_c_library.py"]),
+        "java": (1, ["packaging/test_jar.py"]),
+        "js": (1, ["packaging/test_npm.py"]),
+        "python": (5, ["kit/test_python.py"]),
+    },
+    "tutorial.md": {"python": (3, ["integration/docs/test_manual_tutorial.py"])},
+}
 
 
 def in_backticks(*pages):
@@ -29,12 +52,20 @@ def in_backticks(*pages):
     return set(re.findall(r"`([^`\n]+)`", text))
 
 
-def shown_python(page):
-    """Runs the page's Python blocks, and returns them as a module."""
-    module = types.ModuleType("shown")
-    for block in blocks("python", of=page):
-        exec(block.text, vars(module))
-    return module
+def unchecked_blocks(page):
+    """Returns the page's blocks that no test checks, and that do not say what they need."""
+    found = blocks(of=page)
+    commands = "".join(block.text for block in found if block.is_run)
+    unchecked = [
+        block for block in found
+        if not (block.needs or block.language in CHECKED_LANGUAGES
+                or block.file_name and block.file_name in commands
+                # These are diagrams and formats.
+                or block.language == "" and page.parent.name == "internals")]
+    for language, (count, _) in RUN_ELSEWHERE.get(page.name, {}).items():
+        if sum(block.language == language for block in unchecked) == count:
+            unchecked = [block for block in unchecked if block.language != language]
+    return unchecked
 
 
 @needs_own_broker
@@ -46,35 +77,70 @@ class ManualTest(unittest.TestCase):
         self.addCleanup(scratch.cleanup)
         self.directory = Path(scratch.name)
 
-    def test_commands(self):
-        """Each page's, in order, beside a broker that begins with it."""
+    def test_every_block_is_checked_or_says_what_it_needs(self):
         for page in manual_blocks.pages():
-            found = blocks("sh", of=page)
-            for block in found:
-                if block.needs:
-                    with self.subTest(page=page.name, text=block.text):
+            with self.subTest(page=page.name):
+                found = blocks(of=page)
+                fences = re.findall(r"^[ >]*(?:```|~~~)", page.read_text(), re.M)
+                self.assertEqual(2 * len(found), len(fences), "a block is malformed")
+                self.assertEqual([], [(block.language, block.text.split("\n")[0])
+                                      for block in unchecked_blocks(page)],
+                                 "run it and count it in RUN_ELSEWHERE, or say what it needs")
+            for before, block in zip([None, *found], found):
+                with self.subTest(page=page.name, text=block.text):
+                    if block.is_output:
+                        self.assertTrue(before and before.is_run, "no commands print this")
+                    elif block.needs:
                         self.assertIsNone(manual_blocks.fault_of(block))
-            if any(not block.needs for block in found):
-                with self.subTest(page=page.name):
-                    self.read(page, found)
+        for languages in RUN_ELSEWHERE.values():
+            for _, files in languages.values():
+                self.assertEqual([], [file for file in files if not (TESTS / file).exists()])
 
-    def read(self, page, found):
-        reader = Reader(self.directory / page.stem)
+    def test_a_wrong_page_is_noticed(self):
+        page = self.directory / "page"
+        page.write_text("```sh\necho one\n```\n```text output\ntwo\n```\n"
+                        "1. Run:\n   ```ruby\n   puts 1\n   ```\n```python\n# unused.py\n```\n")
+        self.assertEqual(["ruby", "python"], [block.language for block in unchecked_blocks(page)])
+        with self.assertRaisesRegex(AssertionError, "the page shows 'two'"):
+            Reader(self.directory / "machine").follow(blocks(of=page))
+
+    def test_commands(self):
+        """Runs each page's commands in order, and compares the output that it shows."""
+        for page in manual_blocks.pages():
+            if any(block.is_run for block in blocks(of=page)):
+                with self.subTest(page=page.name):
+                    self.read(page)
+
+    def read(self, page):
+        reader = Reader(tempfile.mkdtemp(dir=self.directory))
         self.addCleanup(reader.stop_all)
         reader.serve()
+        if CERTIFICATES in page.read_text():
+            reader.type(blocks("sh", of=DOCS / "tls-and-access.md")[0].text)
+        if page.name == "README.md":
+            # This is what `./dev run` leaves in the source tree.
+            (reader.directory / "build/release").mkdir(parents=True)
+            (reader.directory / "build/release/bin").symlink_to(reader.directory / "bin")
+            (reader.directory / "data").symlink_to(reader.place("/var/lib/leveret"))
         if "old.example" in page.read_text():
-            reader.serve(["--data-dir", reader.place("/old"), "--set",
-                          "listeners.tcp.default=127.0.0.1:5673"])
+            old = reader.serve(["--data-dir", reader.place("/old"), "--set",
+                                "listeners.tcp.default=127.0.0.1:5673"])
+            # The page runs rabbitmqctl on the old broker's machine.
+            rabbitmqctl = reader.directory / "bin/rabbitmqctl"
+            rabbitmqctl.unlink()
+            rabbitmqctl.write_text(f'#!/bin/sh\nexec leveret ctl --data-dir "{old}" "$@"\n')
+            rabbitmqctl.chmod(0o755)
             for broker in reader.brokers.values():
                 with pika.BlockingConnection(
                         pika.URLParameters(broker.url)) as connection:
                     connection.channel().queue_declare("tasks", durable=True)
                     connection.channel().basic_publish("", "tasks", b"x")
-        printed = "".join(
-            reader.type(block.text) for block in found if not block.needs)
+        printed = reader.follow(blocks(of=page))
         reader.stop_all()
         if page.name == "moving-from-rabbitmq.md":
             self.assertRegex(printed, r"tasks\s+1\s+0")
+        if page.name == "README.md":
+            self.assertRegex(printed, r"hello\s+1\nHello, world")
         if page.name == "scale.md":
             self.assertIn("{'type': 'running_jobs', 'body': {'ids': [1]}}",
                           printed)
@@ -110,14 +176,6 @@ class ManualTest(unittest.TestCase):
             with self.subTest(page=block.page.name):
                 yaml.safe_load(block.text)
 
-    def test_stream_is_replayed(self):
-        broker = leveret_broker.Broker(self.directory / "data").start()
-        self.addCleanup(broker.kill)
-        with mock.patch("builtins.print", side_effect=StopIteration) as shown, \
-                self.assertRaises(StopIteration):
-            shown_python(DOCS / "streams.md").replay(broker.url)
-        shown.assert_called_once_with(0, b"order 17 is paid")
-
     def test_the_readmes_test_passes(self):
         """The Python package comes from the tree, with the binary under test."""
         shown, = blocks("python", of=ROOT / "README.md")
@@ -133,16 +191,13 @@ class ManualTest(unittest.TestCase):
     def test_code(self):
         """The compiler understands it. Embedding itself is tested by
         tests/broker/app/embedding."""
-        generated = Path(LEVERET).resolve().parents[1] / "protocol/generated"
-        if not generated.exists():
-            self.skipTest("not run out of a build tree")
         for block in blocks("cpp"):
             with self.subTest(page=block.page.name, text=block.text[:60]):
                 path = self.directory / "shown.cc"
                 path.write_text(block.text)
                 done = subprocess.run(
                     ["g++", "-std=c++20", "-fsyntax-only", "-I", ROOT,
-                     "-I", ROOT / "broker/include", "-I", generated, path],
+                     "-I", ROOT / "broker/include", path],
                     capture_output=True, text=True, check=False)
                 self.assertEqual("", done.stderr)
 
@@ -181,11 +236,22 @@ class ManualTest(unittest.TestCase):
                     self.assertIn(option, shown)
 
     def test_every_key_is_there(self):
-        keys = manual_reference.keys()
-        self.assertGreater(len(keys), 120)
-        shown = {re.sub(r"\.(NAME|TAG|USER)$", ".N", words)
-                 for words in in_backticks(*DOCS.glob("*.md"))}
-        self.assertEqual(set(), keys - shown)
+        """A key that the reference lacks, a stale key and another default are all noticed."""
+        sections = key_reference.meanings()["section"]
+        defaults = key_reference.printed_defaults()
+
+        def lines(changed_defaults=(), **changed_rows):
+            rows = {key: row for key, row in {**sections[0]["keys"], **changed_rows}.items() if row}
+            return list(key_reference.key_lines([{**sections[0], "keys": rows}, *sections[1:]],
+                                                {**defaults, **dict(changed_defaults)}))
+
+        self.assertGreater(len(key_reference.accepted_keys()), 500)
+        self.assertNotEqual(lines(), lines({"heartbeat": "61"}))
+        for problem, rows in (("lacks .'heartbeat'", {"heartbeat": None}),
+                              ("stale keys .'heartbeats'", {"heartbeats": "It is gone."}),
+                              ("not `61`", {"heartbeat": {"default": "`61`", "meaning": ""}})):
+            with self.assertRaisesRegex(key_reference.Mismatch, problem):
+                lines(**rows)
 
     def test_every_queue_argument_is_there(self):
         tables = leveret_broker.tables()
@@ -198,16 +264,8 @@ class ManualTest(unittest.TestCase):
                                  if not name.startswith("ha-")})
 
     def test_every_variable_is_there(self):
-        for page, variables in manual_reference.variables().items():
-            with self.subTest(page=page.name):
-                self.assertEqual(set(), variables - in_backticks(page))
-
-    def test_every_key_of_discovery_is_there(self):
-        for page, keys in manual_reference.discovery_keys().items():
-            with self.subTest(page=page.name):
-                shown = {re.sub(r"^(ssl_options|aws)\.|\.(N|NAME)$", "", words)
-                         for words in in_backticks(page)}
-                self.assertEqual(set(), keys - shown)
+        shown = in_backticks(DOCS / "configuration.md")
+        self.assertEqual(set(), manual_reference.variables() - shown)
 
 
 if __name__ == "__main__":

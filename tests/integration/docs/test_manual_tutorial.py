@@ -20,7 +20,7 @@ sys.path.append(str(ROOT / "tests/kit"))
 import staged_package  # noqa: E402
 
 PAGE = ROOT / "docs/tutorial.md"
-PUBLISH, WORK, SEND_BACK, FAIL_OVER = (
+PUBLISH, WORK, SEND_BACK, *FAIL_OVER = (
     block.text for block in blocks("sh", of=PAGE) if block.needs == "tutorial")
 
 
@@ -117,12 +117,13 @@ class Tutorial(unittest.TestCase):
                           stdin=subprocess.PIPE, stdout=output, stderr=subprocess.STDOUT,
                           text=True, start_new_session=True)
         self.addCleanup(self.end_session, shell)
-        shell.stdin.write(f"set -e\n{FAIL_OVER}echo all typed\n")
+        shell.stdin.write(f"set -e\n{''.join(FAIL_OVER)}echo all typed\n")
         shell.stdin.flush()
         for text in ("all typed", "sent to before@example.com", "sent to after@example.com"):
             self.await_output(text)
         shell.communicate("kill %1\nexit\n")
         self.assertEqual(0, shell.returncode)
+        self.assertEqual(3, self.output.read_text().count('"management_url":"http://127.0.0.1:'))
         leaders = re.findall(r"rabbit\S*@\S+(?=\W+leader)", self.output.read_text())
         self.assertEqual(2, len(leaders), self.output.read_text())
         self.assertRegex(leaders[1], "@node[12]")
