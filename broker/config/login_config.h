@@ -38,11 +38,20 @@ struct LoginConfig {
     /// Unless it is empty, it replaces `chain` for the HTTP API and the metrics.
     std::vector<ChainEntry> http_chain;
     LoginSettings settings;
-    /// Unless it is empty, it says why a file that may have rules for the backends is left out.
-    std::string lost_rules;
+    /// For each backend that may have rules in a file that is left out, this has the reason.
+    std::map<std::string, std::string> lost_rules;
     /// The backends' settings after their checks. It is null unless the loader has compiled them.
     std::shared_ptr<const CompiledLogins> compiled;
 
+    /// Returns true if LDAP decides permissions, and has no query for them.
+    [[nodiscard]] bool ldap_grants_everything() const {
+        const auto decides = [](const ChainEntry& entry) { return entry.authz == "ldap"; };
+        const auto has_query = [this](const std::string& kind) {
+            return settings.contains("auth_ldap.queries." + kind + "_access");
+        };
+        return (std::ranges::any_of(chain, decides) || std::ranges::any_of(http_chain, decides)) &&
+               !has_query("vhost") && !has_query("resource") && !has_query("topic");
+    }
     [[nodiscard]] bool uses(std::string_view backend) const {
         for (const auto* const entries : {&chain, &http_chain}) {
             for (const ChainEntry& entry : *entries)

@@ -54,16 +54,6 @@ Result<void> compile_backend(
     return {};
 }
 
-bool ldap_grants_everything(const LoginConfig& logins) {
-    const auto decides = [](const ChainEntry& entry) { return entry.authz == "ldap"; };
-    const auto has_query = [&logins](const char* kind) {
-        return logins.settings.contains(fmt::format("auth_ldap.queries.{}_access", kind));
-    };
-    return (std::ranges::any_of(logins.chain, decides) ||
-            std::ranges::any_of(logins.http_chain, decides)) &&
-           !has_query("vhost") && !has_query("resource") && !has_query("topic");
-}
-
 }  // namespace
 
 Result<void> compile_logins(Config& config) {
@@ -76,8 +66,10 @@ Result<void> compile_logins(Config& config) {
     compiled->login_wait_max = handshake > Milliseconds(0) ? handshake : Milliseconds::max();
     for (const std::string name : {"http", "ldap", "oauth2"}) {
         if (!logins.uses(name)) continue;
-        std::string mistake = logins.lost_rules;
-        if (mistake.empty()) mistake = dangerous_misspelling(logins.settings, name);
+        const auto lost = logins.lost_rules.find(name);
+        std::string mistake = lost != logins.lost_rules.end()
+                                  ? lost->second
+                                  : dangerous_misspelling(logins.settings, name);
         if (mistake.empty()) {
             const Result<void> done = compile_backend(name, source, cache, *compiled);
             if (done.has_value()) continue;
@@ -88,7 +80,7 @@ Result<void> compile_logins(Config& config) {
             fmt::format("{}; the backend {} refuses every login", mistake, name));
         compiled->disabled[name] = std::move(mistake);
     }
-    if (compiled->services.contains("ldap") && ldap_grants_everything(logins))
+    if (compiled->services.contains("ldap") && logins.ldap_grants_everything())
         config.warnings.emplace_back(
             "LDAP decides permissions without any query, so every user of the directory has every "
             "permission. Set auth_ldap.queries.vhost_access, or bring along advanced.config");

@@ -58,8 +58,7 @@ public:
         if (*links) LVT_TRY(assign(**links));
         LVT_TRY(advertise());
         LVT_TRY(resolve_login_chains(draft_, settings_));
-        for (const std::string& backend : left_out_.backends)
-            if (config().logins.uses(backend)) config().logins.lost_rules = left_out_.why;
+        note_lost_rules(left_out_, config().logins);
         finish_passwords(draft_, settings_);
         report_later_parts();
         LVT_TRY(finish_security());

@@ -38,20 +38,13 @@ Result<void> check_owner_of_optional_file(const ConfigSources& sources) {
             "it has another owner than the main file. To have it read, name it in {}", kVariable)};
 }
 
-/// Returns the backends that the file mentions outside its comments. It returns all of them if the
-/// file has a chain of backends, or cannot be read.
-std::vector<std::string> backends_mentioned_in(const std::filesystem::path& file) {
-    std::vector<std::string> backends{"http", "ldap", "oauth2"};
-    const Result<std::string> text = read_text_file(file, kConfBytesMax);
-    if (text.has_error()) return backends;
-    std::erase_if(backends, [lines = split(*text, '\n')](const std::string& backend) {
-        return std::ranges::none_of(lines, [&backend](std::string_view line) {
-            return !trimmed(line).starts_with('%') &&
-                   (line.find("auth_backend_" + backend) != line.npos ||
-                    line.find("auth_backends") != line.npos);
-        });
+/// Returns true if the text names the backend, or a chain of backends, outside its comments.
+bool mentions_backend(std::string_view text, const std::string& backend) {
+    return std::ranges::any_of(split(text, '\n'), [&backend](std::string_view line) {
+        return !trimmed(line).starts_with('%') &&
+               (line.find("auth_backend_" + backend) != line.npos ||
+                line.find("auth_backends") != line.npos);
     });
-    return backends;
 }
 
 bool is_about_logins(const std::string& key) {
@@ -84,6 +77,16 @@ bool has_only_regular_files(const ConfigSources& sources) {
 }
 
 }  // namespace
+
+void note_lost_rules(const LeftOutFile& file, LoginConfig& logins) {
+    if (file.path.empty()) return;
+    const Result<std::string> text = read_text_file(file.path, kConfBytesMax);
+    // Of an unreadable file nothing is known. Only LDAP allows everything if its rules are missing.
+    if (text.has_error() && logins.ldap_grants_everything()) logins.lost_rules["ldap"] = file.why;
+    if (text.has_error()) return;
+    for (const std::string backend : {"http", "ldap", "oauth2"})
+        if (mentions_backend(*text, backend)) logins.lost_rules[backend] = file.why;
+}
 
 void drop_unsafe_settings(
     const std::filesystem::path& optional_file, std::vector<Assignment>& given,
@@ -118,7 +121,7 @@ Result<Config> load_with_optional_file(const ConfigSources& sources, LoadSources
     ConfigSources others = sources;
     std::erase(others.files, optional);
     others.warnings.push_back(why);
-    Result<Config> config = load(others, {why, backends_mentioned_in(optional)});
+    Result<Config> config = load(others, {optional, why});
     if (config.has_value() || usable.error().kind != ErrorKind::invalid) return config;
     return usable.error();
 }

@@ -5,11 +5,14 @@
 
 namespace lvt::broker {
 
-/// Says why the optional file is left out, and for which login backends it may have rules.
+/// Both members are empty unless the optional file is left out.
 struct LeftOutFile {
+    std::filesystem::path path;
     std::string why;
-    std::vector<std::string> backends;
 };
+
+/// Sets LoginConfig::lost_rules. It requires the chains and settings of the other files.
+void note_lost_rules(const LeftOutFile& file, LoginConfig& logins);
 
 using LoadSources = Result<Config> (*)(const ConfigSources& sources, LeftOutFile left_out);
 

@@ -95,6 +95,16 @@ class Settings(LoginCase):
         self.is_reported("advanced.config is left out")
         self.log_in("bob")
 
+    def test_an_unreadable_advanced_config_disables_ldap_only_if_it_has_no_rules(self):
+        # Root can read any file, but none that is too large.
+        with (self.directory / "advanced.config").open("w") as file:
+            file.truncate(1 << 30)
+        self.write()
+        self.is_disabled("advanced.config is left out")
+        self.write(f'auth_ldap.queries.vhost_access = {{in_group, "cn=staff,{GROUPS}"}}')
+        self.is_reported("advanced.config is left out")
+        self.log_in("bob")
+
     def test_ports_files_and_peers_in_advanced_config_do_not_stop_the_start(self):
         busy = self.enterContext(socket.create_server(("127.0.0.1", 0))).getsockname()[1]
         self.write()
