@@ -15,7 +15,7 @@ from pathlib import Path
 import pika
 
 from certificates import Authority
-from cluster_nodes import PortHolder
+from cluster_nodes import PortHolder, await_true
 from management_api import basic
 from oauth_provider import (
     ALL, Key, Provider, Renewing, ask_api, base64url, claims_with, connect, login_code, unsigned)
@@ -182,6 +182,9 @@ def is_allowed(connection, operation):
 
 
 def decision(port, http_port, token):
+    # The rate of fetches is limited, so a key that none has looked for is unavailable until the
+    # next one. A client then tries again.
+    await_true(lambda: login_code(port, token, "/") != 320, lambda: "the keys stay unavailable")
     codes = [login_code(port, token, vhost) for vhost in ("/", "shop")]
     answer = ask_api(http_port, f"Bearer {token}")
     user = answer.json if answer.status == 200 else None
