@@ -1,6 +1,5 @@
 #include "broker/client/local_session.h"
 
-#include "broker/core/api/in_process.h"
 #include "protocol/base/log_text.h"
 
 #include <fmt/format.h>
@@ -36,10 +35,13 @@ LocalSession::LocalSession(
     login.by_certificate = !account_.password;
     login.mechanism = account_.password ? "PLAIN" : "EXTERNAL";
     login.protocol = broker::kAmqpProtocol;
-    login.traits.family = "amqp";
+    login.traits = {
+        .family = "amqp",
+        .commits_wholly = true,
+        .commit_needs_routes = account_.unroutable_fails_commit};
     // The number takes the place of a port, and makes the connection's name unique.
     login.peer = fmt::format("in-process:{}", core_.id().epoch);
-    login.local = broker::kInProcessAddress;
+    login.local = "in-process:0";
     login.loopback = true;
     core_.log_in(std::move(login));
     if (!link_->events) close();
@@ -283,8 +285,6 @@ void LocalSession::apply(const broker::LoginDecided& decided) {
     amqp::Table properties;
     properties.add_string("product", "leveret");
     if (!account_.name.empty()) properties.add_string("connection_name", account_.name);
-    if (account_.unroutable_fails_commit)
-        properties.add_bool(lvt::ShortView::asserted(broker::kUnroutableFailsCommit), true);
     core_.open_vhost({account_.vhost, std::move(properties), channel_max(), 0, 0});
 }
 

@@ -19,6 +19,10 @@ struct ProtocolTraits {
     bool has_client_id = false;
     /// The session keeps no objects for its channels and consumers, so they are charged less.
     bool has_light_channels = false;
+    /// A commit that a queue would refuse is rolled back instead, and answered with tx.rollback-ok.
+    bool commits_wholly = false;
+    /// The same happens if no queue gets a mandatory message of the commit.
+    bool commit_needs_routes = false;
 };
 
 }  // namespace lvt::broker

@@ -1,6 +1,5 @@
 #include "broker/core/methods/transactions.h"
 
-#include "broker/core/api/in_process.h"
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/delivery/enqueuer.h"
@@ -58,9 +57,7 @@ bool route_at_commit(
     return is_complete;
 }
 
-bool is_in_process(const ChannelState& channel) {
-    return channel.session->local == kInProcessAddress;
-}
+bool commits_wholly(const ChannelState& channel) { return channel.session->traits.commits_wholly; }
 
 /// Sums up what a transaction adds to one queue.
 struct Addition {
@@ -104,14 +101,13 @@ Transactions::Forecast Transactions::forecast(ChannelState& channel) {
     const RemoteWaitPtr& answers = channel.transaction.answers;
     if (answers && (answers->refused || answers->then)) return Forecast::refused;
     SessionState& session = *channel.session;
-    const bool needs_routes = session.client_properties.find(kUnroutableFailsCommit).has_value();
     Forecast result = Forecast::accepted;
     std::map<const Queue*, Addition> additions;
     Route route;
     for (const TransactedPublish& transacted : channel.transaction.publishes) {
         const MessagePtr& message = transacted.publish.message;
         if (!route_at_commit(core_, *session.vhost, transacted, route)) return Forecast::refused;
-        if (needs_routes && route.empty() && transacted.publish.mandatory &&
+        if (session.traits.commit_needs_routes && route.empty() && transacted.publish.mandatory &&
             !ByteView(message->routing_key()).starts_with(kReplyToPrefix)) {
             core_.effects(session.lane)
                 .push_back(ReturnMessage{
@@ -141,7 +137,7 @@ Transactions::Forecast Transactions::forecast(ChannelState& channel) {
 }
 
 void Transactions::refuse(ChannelState& channel) {
-    if (!is_in_process(channel)) return sessions_.fail_transaction(channel);
+    if (!commits_wholly(channel)) return sessions_.fail_transaction(channel);
     // A failure of the channel would count against the delivery limit of all that it has prefetched.
     channel.transaction = {};
     sessions_.reply(channel, amqp::TxRollbackOk{});
@@ -170,7 +166,7 @@ void Transactions::commit(ChannelState& channel) {
     }
     if (core_.clustered() && !transaction.answers)
         transaction.answers = std::make_shared<RemoteWait>();
-    if (!transaction.under_way && is_in_process(channel) && channel.session->vhost) {
+    if (!transaction.under_way && commits_wholly(channel) && channel.session->vhost) {
         const Forecast outcome = forecast(channel);
         if (outcome == Forecast::refused) return refuse(channel);
         if (outcome == Forecast::decided_elsewhere && !transaction.settles.empty())
@@ -240,7 +236,7 @@ bool Transactions::publish(ChannelState& channel, bool in_turns) {
             mark_successor(
                 core_.topology, transaction.ending_ids, route, transacted.publish.message);
         // The forecast has accepted the whole transaction.
-        const LiftedLimits lifted(route, is_in_process(channel));
+        const LiftedLimits lifted(route, commits_wholly(channel));
         transaction.refused |= !publishing_.publish_to(
             route,
             channel,
@@ -252,8 +248,8 @@ bool Transactions::publish(ChannelState& channel, bool in_turns) {
 
 Transaction Transactions::finish(ChannelState& channel) {
     Transaction transaction = std::exchange(channel.transaction, {});
-    // No forecast is certain. A client in the process keeps its deliveries after any refusal.
-    if (transaction.refused && is_in_process(channel)) transaction.settles.clear();
+    // No forecast is certain, so the client keeps its deliveries after any refusal.
+    if (transaction.refused && commits_wholly(channel)) transaction.settles.clear();
     if (!transaction.publishes.empty() && !transaction.settles.empty()) announce(channel);
     for (const Settle& command : transaction.settles) acks_.settle(channel, command);
     if (!transaction.under_way) return transaction;
