@@ -102,6 +102,7 @@ public:
     void relieve_memory(std::uint64_t excess_bytes, bool persists, Time now) {
         core_.now = now;
         release_spare_memory(core_.topology, sessions_);
+        flow_control_.on_memory_short(excess_bytes);
         if (persists) transaction_buffer_.relieve_alarm(excess_bytes);
     }
     void set_pinned_bytes_max(std::uint64_t bytes) { core_.pinned.set_limit(bytes); }

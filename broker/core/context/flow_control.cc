@@ -46,11 +46,6 @@ std::uint64_t bytes_in_work(const SessionState& session) {
 
 bool is_blocked(const ChannelState& channel) { return channel.parked == ParkReason::alarm; }
 
-/// Only its publishes let a link free the memory that has caused the alarm.
-bool is_spared_link(AlarmState alarm, const SessionState& session) {
-    return alarm.spares_links && !alarm.disk && session.mechanism == kDirectMechanism;
-}
-
 const char* reason_of(AlarmState alarm) {
     return alarm.memory && alarm.disk ? "low on memory & disk"
            : alarm.memory             ? "low on memory"
@@ -70,6 +65,7 @@ void FlowControl::set(SessionState& session, ThrottleReason reason, bool on) {
 void FlowControl::on_alarm(AlarmState alarm) {
     if (alarm == own_alarm_) return;
     own_alarm_ = alarm;
+    spares_workers_ &= alarm.memory;
     for (const auto& [id, peer] : peers_.all()) send_alarm(*peer);
     refresh();
 }
@@ -109,9 +105,23 @@ void FlowControl::refresh() {
     if (any_) release();
 }
 
+void FlowControl::on_memory_short(std::uint64_t excess_bytes) {
+    const Credit& unacked = core_.all_unacked;
+    spares_workers_ = !unacked.available() && excess_bytes <= unacked.used;
+    if (spares_workers_) release_if_any();
+}
+
+/// Returns true if only the connection's publishes let it free the memory that has caused the alarm.
+/// A link, like a worker, acknowledges a message after it has published it or its result.
+bool FlowControl::is_exempt(const SessionState& session) const {
+    if (core_.alarm.disk) return false;
+    if (core_.alarm.spares_links && session.mechanism == kDirectMechanism) return true;
+    return spares_workers_ && own_alarm_.memory && bytes_in_work(session) > 0;
+}
+
 /// A connection that consumes about as much as it publishes adds no memory, so it is not blocked.
 bool FlowControl::is_spared(SessionState& session, const Message& message) const {
-    if (is_spared_link(core_.alarm, session)) return true;
+    if (is_exempt(session)) return true;
     // While deliveries use up their share of the memory, only their workers can end the alarm.
     const bool spares_small = core_.alarm.spares_small;
     if (core_.alarm.disk || (!spares_small && core_.all_unacked.available())) return false;
@@ -219,14 +229,14 @@ void FlowControl::release() {
     const bool disk_behind =
         core_.commits.unsynced_bytes() > core_.options.unsynced_bytes_max / 2 ||
         peers_.any_behind() || !core_.awaiting_leader.empty();
-    if (alarm && disk_behind && !core_.alarm.spares_links) return;
+    if (alarm && disk_behind && !core_.alarm.spares_links && !spares_workers_) return;
     any_ = false;
     std::vector<ChannelKey> released;
     for (auto& lane : sessions_.all()) {
         for (auto& session : lane) {
             if (!session || !(session->blocked || session->is_throttled(ThrottleReason::backlog)))
                 continue;
-            if (session->blocked && (!alarm || is_spared_link(core_.alarm, *session))) {
+            if (session->blocked && (!alarm || is_exempt(*session))) {
                 session->blocked = false;
                 core_.effects(session->lane).push_back(Blocked{session->id, {}});
                 set(*session, ThrottleReason::alarm, false);

@@ -37,6 +37,8 @@ public:
     /// an alarm on any node blocks publishers.
     void refresh();
 
+    /// The node uses this much more than its watermark. It is called at each check of an alarm.
+    void on_memory_short(std::uint64_t excess_bytes);
     /// Blocks or throttles the connection if necessary. It is called before a publish while
     /// CoreContext::is_short() holds.
     void hold_back(SessionState& session, const Message& message);
@@ -78,6 +80,7 @@ private:
     };
 
     void end_pauses();
+    bool is_exempt(const SessionState& session) const;
     bool is_spared(SessionState& session, const Message& message) const;
     void block(SessionState& session);
     void release();
@@ -87,6 +90,8 @@ private:
     Sessions& sessions_;
     Peers& peers_;
     AlarmState own_alarm_;
+    /// At the last check, the unacknowledged messages alone kept this node's memory alarm on.
+    bool spares_workers_ = false;
     bool any_ = false;
     /// The next check for overdue publishers is due at this time.
     std::optional<Milliseconds> next_nacks_;

@@ -201,7 +201,7 @@ TEST(Deliveries, OfLargeJobsLeaveRoomForTheirResults) {
         results.add(client.publish({"", "results", std::string(job.body())}) && job.ack());
     };
     std::deque<Consumer> workers;
-    for (int i = 0; i < 2; ++i) workers.push_back(client.consume("jobs", {}, work).value());
+    for (int i = 0; i < 20; ++i) workers.push_back(client.consume("jobs", {}, work).value());
     for (int i = 0; i < kJobs; ++i) ASSERT_TRUE(results.take());
 }
 
