@@ -52,35 +52,52 @@ void PeekJob::examine(const QueuedMessage& entry) {
          entry.delivered});
 }
 
-void PeekJob::examine_read(const Queue& queue) {
+void PeekJob::take_read() {
     const std::shared_ptr<const PagedPeek> peek = std::move(peek_);
-    for (const QueuedMessage& entry : peek->entries) {
-        // Requeued messages in memory may lie between those that were read.
-        while (const QueuedMessage* const between = queue.order.find_from(at_)) {
-            if (between->seq >= entry.seq || is_full()) break;
-            examine(*between);
-        }
-        if (is_full()) return;
-        if (entry.seq >= at_) examine(entry);
-    }
-    at_ = std::max(at_, peek->covered);
+    for (const QueuedMessage& entry : peek->entries) read_.emplace(entry.seq, entry);
+    if (is_reading_cold_) cold_from_ = std::max(cold_from_, peek->covered);
+}
+
+/// Each priority has its own pages, so several can have messages between the same two seqs.
+std::optional<AbsentPart> PeekJob::first_unread(const QueueOrder& order) const {
+    std::optional<AbsentPart> first;
+    const Seq cold_from = std::max({order.cold().from, cold_from_, at_});
+    if (cold_from < order.cold().to) first = AbsentPart{cold_from, nullptr};
+    order.for_each_page([&](const QueuePage& page) {
+        const Seq from = std::max(page.from, at_);
+        if (from < page.to && (!first || from < first->from) && !read_pages_.contains(page.id))
+            first = AbsentPart{from, &page};
+    });
+    return first;
+}
+
+void PeekJob::begin_read(Queue& queue, const AbsentPart& part) {
+    is_reading_cold_ = !part.page;
+    // The next request could not get any further if this one ended among the pages of one seq.
+    if (is_reading_cold_ || seen_.scanned > 0) ++reads_;
+    at_ = part.from;
+    if (part.page) read_pages_.insert(part.page->id);
+    peek_ = part.page ? paging_.peek(queue, *part.page)
+                      : paging_.peek(queue, part.from, kPeekReadBytes);
 }
 
 bool PeekJob::step(Queue& queue) {
-    if (peek_) examine_read(queue);
-    const std::optional<AbsentPart> absent = find_absent(queue.order, at_);
-    while (!is_full()) {
-        const QueuedMessage* const next = queue.order.find_from(at_);
-        if (absent && (!next || absent->from < next->seq)) {
-            peek_ = absent->page ? paging_.peek(queue, *absent->page)
-                                 : paging_.peek(queue, absent->from, kPeekReadBytes);
-            ++reads_;
+    if (peek_) take_read();
+    const std::optional<AbsentPart> unread = first_unread(queue.order);
+    for (;;) {
+        read_.erase(read_.begin(), read_.lower_bound(at_));
+        const QueuedMessage* next = queue.order.find_from(at_);
+        if (!read_.empty() && (!next || read_.begin()->first < next->seq))
+            next = &read_.begin()->second;
+        if (!next && !unread) return true;
+        if (is_full()) break;
+        if (unread && (!next || unread->from < next->seq)) {
+            begin_read(queue, {std::max(unread->from, at_), unread->page});
             return false;
         }
-        if (!next) return true;
         examine(*next);
     }
-    if (absent || queue.order.find_from(at_)) seen_.next = at_;
+    seen_.next = at_;
     return true;
 }
 

@@ -5,6 +5,9 @@
 #include "broker/core/admin/queue_jobs.h"
 #include "broker/core/message/message_preview.h"
 
+#include <map>
+#include <set>
+
 namespace lvt::broker {
 
 /// Returns true if a request has found or examined enough. `bytes` is the size of what it examined.
@@ -23,7 +26,9 @@ public:
 private:
     bool is_full() const;
     void examine(const QueuedMessage& entry);
-    void examine_read(const Queue& queue);
+    void take_read();
+    std::optional<AbsentPart> first_unread(const QueueOrder& order) const;
+    void begin_read(Queue& queue, const AbsentPart& part);
 
     Paging& paging_;
     const PeekMessages request_;
@@ -33,6 +38,12 @@ private:
     std::uint64_t bytes_ = 0;
     std::size_t reads_ = 0;
     std::shared_ptr<const PagedPeek> peek_;
+    bool is_reading_cold_ = false;
+    /// These messages have been read, and wait until those before them are examined.
+    std::map<storage::Seq, QueuedMessage> read_;
+    std::set<storage::PageId> read_pages_;
+    /// The cold messages before this seq have been read.
+    storage::Seq cold_from_ = 0;
 };
 
 }  // namespace lvt::broker

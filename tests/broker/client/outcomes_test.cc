@@ -205,6 +205,26 @@ TEST(Deliveries, OfLargeJobsLeaveRoomForTheirResults) {
     for (int i = 0; i < kJobs; ++i) ASSERT_TRUE(results.take());
 }
 
+TEST(Peek, ShowsEveryMessageOfAPriorityQueueOnDisk) {
+    constexpr std::size_t kCount = 3000;
+    const lvt::broker::TestCertificates files;
+    Broker broker = Broker::start({.data_dir = files.directory() / "data",
+                                   .listen = false,
+                                   .memory_limit_bytes = 32 << 20})
+                        .value();
+    Client client = broker.connect({.timeout = kPatience}).value();
+    client.declare_queue("jobs", {.arguments = {{"x-max-priority", 3}}}).value();
+    for (std::size_t i = 0; i < kCount; ++i) {
+        Message job{"", "jobs", std::to_string(i) + std::string(10'000, ' ')};
+        job.properties.priority = static_cast<std::uint8_t>(i % 4);
+        client.publish(std::move(job), nullptr);
+    }
+    client.flush().value();
+    const std::vector<Message> seen = broker.peek("jobs", kCount + 1).value();
+    ASSERT_EQ(seen.size(), kCount);
+    for (std::size_t i = 0; i < kCount; ++i) ASSERT_EQ(std::stoul(seen[i].body), i);
+}
+
 TEST(Close, WithALimitLeavesALateHandlerAndRequeuesItsJob) {
     Site site(Place::in_process_with_lanes);
     Collector<int> started;
