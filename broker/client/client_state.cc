@@ -396,21 +396,31 @@ Result<void> ClientState::close(std::optional<Milliseconds> limit) {
 Result<void> ClientState::close_connection(std::optional<Milliseconds> deadline) {
     // The host may destroy its event loop next, so the executor goes now, after the locks below.
     leveret::Executor executor;
-    const std::lock_guard lock(close_mutex_);
-    if (close_result_) return *close_result_;
-    close_result_ = await<void>(
+    std::unique_lock lock(mutex_);
+    if (std::exchange(is_connection_closing_, true)) {
+        const auto has_result = [this] { return close_result_.has_value(); };
+        const Milliseconds limit = deadline ? *deadline - clock_.now().monotonic : kWaitMax;
+        if (changed_.wait_for(lock, limit, has_result)) return *close_result_;
+        return Error{"another thread is still closing the client", ErrorCode::timeout};
+    }
+    lock.unlock();
+    Result<void> result = await<void>(
         [deadline](Engine& engine, Done done) { engine.close(deadline, std::move(done)); });
     // Work that was posted before the engine ended must have its result before the executor goes.
-    {
-        std::unique_lock waiting(mutex_);
-        changed_.wait(waiting, [this] { return mailbox_.empty() && !is_draining_; });
-    }
+    lock.lock();
+    changed_.wait(lock, [this] { return mailbox_.empty() && !is_draining_; });
+    lock.unlock();
     host_->stop();
     self_.reset();
-    const std::lock_guard closing(executor_mutex_);
-    has_executor_ = false;
-    executor.swap(executor_);
-    return *close_result_;
+    {
+        const std::lock_guard closing(executor_mutex_);
+        has_executor_ = false;
+        executor.swap(executor_);
+    }
+    lock.lock();
+    close_result_ = result;
+    changed_.notify_all();
+    return result;
 }
 
 }  // namespace lvt::api

@@ -141,10 +141,10 @@ private:
     bool is_draining_ = false;                           // guarded by mutex_
     bool is_closing_ = false;                            // guarded by mutex_
 
-    std::mutex close_mutex_;
+    bool is_connection_closing_ = false;                 // guarded by mutex_
+    std::optional<Result<void>> close_result_;           // guarded by mutex_
     /// It lasts until close(), so that a forked child never destroys the parent's connection.
     std::shared_ptr<ClientState> self_;
-    std::optional<Result<void>> close_result_;  // guarded by close_mutex_
 
     /// It is set until the engine has ended.
     std::atomic<std::thread::id> loop_thread_{std::thread::id()};
