@@ -104,21 +104,25 @@ private:
     void send() override {
         const auto* const purge = std::get_if<amqp::QueuePurge>(&method_);
         if (purge && !excludes_stream(purge->queue)) return;
-        // The cancel of the queue's consumer may precede the reply, and must not restore the queue.
-        if (std::holds_alternative<amqp::QueueDelete>(method_))
-            engine().topology().record(method_, engine().now());
         Result<ChannelPtr> channel = engine().borrow_channel();
         if (!channel) return finish(channel.error());
+        // The cancel of the queue's consumer may precede the reply, and must not restore the queue.
+        if (const auto* const deletion = std::get_if<amqp::QueueDelete>(&method_))
+            forgotten_.merge(engine().topology().forget_queue(deletion->queue));
         call(**channel, method_, [this, purge, channel = *channel](const auto& reply) {
             engine().give_back(channel);
             if (reply) engine().topology().record(method_, engine().now());
             if (!reply && purge) note_refusal(purge->queue, reply.error());
+            const bool is_refused = !reply && !engine().may_repeat(reply.error());
+            if (is_refused) engine().topology().remember(forgotten_, engine().now());
             // A second purge would remove the messages that have arrived since the first.
-            if (reply || purge || !engine().may_repeat(reply.error())) finish(reply);
+            if (reply || purge || is_refused) finish(reply);
         });
     }
 
     const amqp::Method method_;
+    /// The client remembers these again if the broker refuses to delete their queue.
+    Topology::Entries forgotten_;
 };
 
 class GetRequest final : public Request<std::unique_ptr<Received>> {

@@ -111,40 +111,49 @@ const amqp::QueueDeclare* Topology::find_queue(const Bytes& name) const {
     return found == entries_.end() ? nullptr : std::get_if<amqp::QueueDeclare>(&found->second);
 }
 
-void Topology::forget_queue(const Bytes& name) {
+Topology::Entries Topology::forget_queue(const Bytes& name) {
     streams_.erase(name);
     expiries_.erase(name);
-    entries_.erase(key_of(Kind::queue, name));
     std::vector<Key> bindings;
     const auto end = entries_.lower_bound(key_of(Kind::queue_binding, name + '\0'));
     for (auto at = entries_.lower_bound(key_of(Kind::queue_binding, name)); at != end; ++at)
         bindings.push_back(at->first);
-    forget_bindings(bindings);
+    Entries forgotten = forget_bindings(bindings);
+    forgotten.insert(entries_.extract(key_of(Kind::queue, name)));
+    return forgotten;
 }
 
-void Topology::forget_exchange(const Bytes& name) {
-    entries_.erase(key_of(Kind::exchange, name));
+void Topology::remember(const Entries& entries, Milliseconds now) {
+    for (const auto& [key, method] : entries) record(method, now);
+}
+
+Topology::Entries Topology::forget_exchange(const Bytes& name) {
+    Entries forgotten;
+    forgotten.insert(entries_.extract(key_of(Kind::exchange, name)));
     std::vector<Key> bindings;
     for (const auto& [key, method] : entries_) {
         const bool leads_here =
             std::get<0>(key) == Kind::exchange_binding && std::get<1>(key) == name;
         if (leads_here || starts_at(key, name)) bindings.push_back(key);
     }
-    forget_bindings(bindings);
+    forgotten.merge(forget_bindings(bindings));
+    return forgotten;
 }
 
-void Topology::forget_bindings(const std::vector<Key>& keys) {
+Topology::Entries Topology::forget_bindings(const std::vector<Key>& keys) {
+    Entries forgotten;
     for (const Key& key : keys) {
         const Bytes& source = std::get<2>(key);
         const auto exchange = entries_.find(key_of(Kind::exchange, source));
-        if (entries_.erase(key) == 0 || exchange == entries_.end() ||
+        if (!forgotten.insert(entries_.extract(key)).inserted || exchange == entries_.end() ||
             !std::get<amqp::ExchangeDeclare>(exchange->second).auto_delete)
             continue;
         const auto keeps_it = [&source](const auto& entry) {
             return starts_at(entry.first, source);
         };
-        if (std::ranges::none_of(entries_, keeps_it)) forget_exchange(source);
+        if (std::ranges::none_of(entries_, keeps_it)) forgotten.merge(forget_exchange(source));
     }
+    return forgotten;
 }
 
 }  // namespace lvt::api

@@ -25,6 +25,10 @@ public:
     void note_use(const Bytes& queue, Milliseconds now);
     /// Forgets the queues that the client has not used for their x-expires.
     void forget_expired(Milliseconds now);
+    /// Forgets the queue and what exists only for it, and returns all that.
+    Entries forget_queue(const Bytes& name);
+    /// Undoes forget_queue().
+    void remember(const Entries& entries, Milliseconds now);
     const Entries& entries() const { return entries_; }
 
     /// Returns the declaration of the queue, followed by its bindings.
@@ -43,10 +47,10 @@ public:
 
 private:
     const amqp::QueueDeclare* find_queue(const Bytes& name) const;
-    void forget_queue(const Bytes& name);
-    void forget_exchange(const Bytes& name);
+    /// These two return what they have forgotten.
+    Entries forget_exchange(const Bytes& name);
     /// Also forgets each auto-delete exchange that loses its last binding.
-    void forget_bindings(const std::vector<Key>& keys);
+    Entries forget_bindings(const std::vector<Key>& keys);
 
     Entries entries_;
     std::map<Bytes, std::size_t> consumers_;
