@@ -100,7 +100,7 @@ private:
 };
 
 /// The host may change its working directory while the broker runs, and reads these files again.
-void make_paths_absolute(std::vector<std::pair<std::string, std::string>>& settings) {
+Result<void> make_paths_absolute(std::vector<std::pair<std::string, std::string>>& settings) {
     for (auto& [key, value] : settings) {
         const bool is_path =
             key == "data_dir" || key.ends_with("certfile") || key.ends_with("keyfile");
@@ -108,8 +108,10 @@ void make_paths_absolute(std::vector<std::pair<std::string, std::string>>& setti
         if (!is_path || value.empty() ||
             !(key == "data_dir" || std::filesystem::exists(value, error)))
             continue;
-        if (const auto absolute = std::filesystem::absolute(value, error); !error) value = absolute;
+        value = std::filesystem::absolute(value, error);
+        if (error) return Error{key + ": " + error.message(), ErrorCode::invalid};
     }
+    return {};
 }
 
 /// An empty path is often a variable that is not set, so a program without a log is told too.
@@ -152,7 +154,7 @@ Result<Broker> Broker::start(BrokerOptions options) {
     for (const auto& [key, value] : options.settings) sources.set.emplace_back(key, value);
     if (!options.listen) sources.set.emplace_back("listeners.tcp", "none");
     if (options.data_dir) sources.set.emplace_back("data_dir", options.data_dir->string());
-    make_paths_absolute(sources.set);
+    if (const Result<void> made = make_paths_absolute(sources.set); !made) return made.error();
     lvt::Result<lvt::broker::Config> config = lvt::broker::load_config(sources);
     if (config.has_error()) return Error{config.error().message};
     const bool is_durable = !config->data_dir.empty();
