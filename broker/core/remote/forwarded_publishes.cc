@@ -1,5 +1,6 @@
 #include "broker/core/remote/forwarded_publishes.h"
 
+#include "broker/core/api/tables.h"
 #include "broker/core/delivery/deduplication.h"
 #include "broker/core/delivery/enqueuer.h"
 #include "protocol/base/assert.h"
@@ -18,6 +19,12 @@ void await_commit(RemoteNode& peer, cluster::NodeId shard) {
         run->last = peer.received;
     else
         peer.uncommitted.push_back({shard, peer.received, peer.received});
+}
+
+bool writes_table(const Topology& topology, const ShardPublish& item) {
+    const QueueEntry* const queue =
+        item.queues.size() == 1 ? topology.find_entry(item.queues.front()) : nullptr;
+    return queue && is_table_name(queue->name);
 }
 
 bool is_deleted(const Topology& topology, storage::QueueUid uid) {
@@ -47,8 +54,10 @@ ForwardedPublishes::Published ForwardedPublishes::publish(
 
 ForwardedPublishes::Published ForwardedPublishes::publish(
     const ShardPublish& item, ClusterNode from) {
-    // A duplicate counts as stored, because the original may not be replicated yet.
-    if (!shards_.is_news(item.shard, from, item.mark, core_.commits.messages_added())) {
+    // A duplicate counts as stored, because the original may not be replicated yet. Writes to a
+    // table come again in their order, so applying them twice has the same result.
+    if (!shards_.is_news(item.shard, from, item.mark, core_.commits.messages_added()) &&
+        !writes_table(core_.topology, item)) {
         // The log does not record whether a full queue rejected the original.
         const auto may_have_refused = [&](storage::QueueUid uid) {
             const Queue* const queue = core_.topology.find_queue(uid);
