@@ -248,9 +248,8 @@ void Administration::administer(AdminId id, RemoveQueue& request) {
     if (!entry) return answer(id, {AdminOutcome::not_found, request.queue, 0});
     const Queue* const queue = entry->here.get();
     if (!queue && (request.if_empty || request.if_unused)) return answer(id, elsewhere(*entry));
-    const std::uint64_t ready = queue ? queue->order.ready() : 0;
-    const bool has_entries = queue && queue->table && !queue->table->entries().empty();
-    if (request.if_empty && (ready > 0 || has_entries))
+    const std::uint64_t ready = queue ? listed_ready(*queue) : 0;
+    if (request.if_empty && ready > 0)
         return answer(id, {AdminOutcome::not_empty, request.queue, 0});
     if (request.if_unused && !queue->consumers.empty())
         return answer(id, {AdminOutcome::in_use, request.queue, 0});

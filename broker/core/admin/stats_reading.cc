@@ -124,7 +124,7 @@ QueueReading stats_of(const Queue& queue) {
              queue.stats.publish,
              d.redeliver},
             queue.sampled),
-        lengths({queue.order.ready(), queue.unacked}, queue.sampled, kQueueMessages.size())};
+        lengths({listed_ready(queue), queue.unacked}, queue.sampled, kQueueMessages.size())};
 }
 
 StatsReading stats_of(const VirtualHost& vhost, const Exchange* exchange) {

@@ -104,6 +104,10 @@ void Queue::apply(Lsn lsn, const QueueLogEntry& committed) {
     }
 }
 
+std::uint64_t listed_ready(const Queue& queue) {
+    return queue.order.ready() + (queue.table ? queue.table->entries().size() : 0);
+}
+
 const Queue& contents_of(const QueueEntry& entry) {
     if (entry.here) return *entry.here;
     static std::uint64_t gauge = 0;

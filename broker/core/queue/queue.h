@@ -224,5 +224,7 @@ struct Queue {
 
 /// For listings: an empty queue where its messages are at another node.
 const Queue& contents_of(const QueueEntry& entry);
+/// Returns the ready messages as listings show them, which for a table are its entries.
+std::uint64_t listed_ready(const Queue& queue);
 
 }  // namespace lvt::broker

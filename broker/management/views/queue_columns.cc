@@ -26,10 +26,10 @@ json::value capacity(const QueueEntry& entry, const Context&) {
 }
 
 std::uint64_t in_memory(const Queue& queue) {
-    return queue.order.ready() - queue.order.absent_count();
+    return listed_ready(queue) - queue.order.absent_count();
 }
 
-std::uint64_t messages(const Queue& queue) { return queue.order.ready() + queue.unacked; }
+std::uint64_t messages(const Queue& queue) { return listed_ready(queue) + queue.unacked; }
 
 std::uint64_t body_bytes(const Queue& queue) {
     return queue.order.ready_body_bytes() + queue.unacked_body_bytes;
@@ -96,7 +96,7 @@ constexpr Column<QueueEntry> kQueueColumns[] = {
          return consumer ? json_text(consumer->tag) : json::string();
      }},
     {"messages", [](auto& q) { return messages(contents_of(q)); }},
-    {"messages_ready", [](auto& q) { return contents_of(q).order.ready(); }},
+    {"messages_ready", [](auto& q) { return listed_ready(contents_of(q)); }},
     {"messages_unacknowledged", [](auto& q) { return std::uint64_t{contents_of(q).unacked}; }},
     {"messages_ready_ram", [](auto& q) { return in_memory(contents_of(q)); }},
     {"messages_unacknowledged_ram", [](auto& q) { return std::uint64_t{contents_of(q).unacked}; }},

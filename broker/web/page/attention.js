@@ -14,6 +14,8 @@ import {bytes, counted, duration, number, rate} from './format.js';
 const BEHIND_SECONDS = 60;
 // A consumer may work on its messages for so long before others that wait are worth a word.
 const HOLDS_SECONDS = 60;
+// MQTT's stores have no consumer, and the queues of a sleeping device have none for a while.
+const KEPT_FOR_MQTT = /^(amq\.mqtt\.|mqtt-will-|mqtt-subscription-.*qos[01]$)/;
 
 export const WHY_DOWN = 'its node is down, or its replicas have no leader';
 
@@ -98,6 +100,7 @@ function ofQueue(queue) {
   // A stream keeps the messages that its consumers have read.
   if (!waiting || queue.type === 'stream') return [];
   if (!queue.consumers) {
+    if (KEPT_FOR_MQTT.test(queue.name)) return [];
     return say('alone', false, `: ${wait} and there is no consumer.`);
   }
   const growth = queue.messages_details?.avg_rate ?? 0;
