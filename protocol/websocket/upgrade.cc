@@ -55,7 +55,8 @@ bool is_local_origin(ByteView origin) {
 Upgrade answer_request(const Request& request, const WebSocketOptions& options) {
     using beast_http::field;
     const ByteView target = request.target();
-    if (target.substr(0, target.find('?')) != options.path)
+    const ByteView path = target.substr(0, target.find('?'));
+    if (path != options.path && path != options.path + '/')
         return refuse_upgrade("404 Not Found", "the path of WebSocket is " + options.path);
     if (request.method() != beast_http::verb::get ||
         !has_token(request, field::upgrade, "websocket") ||
