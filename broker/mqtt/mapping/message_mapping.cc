@@ -178,7 +178,12 @@ void append_mqtt_properties(
     if (const auto expiration = message.expiration_ms()) {
         const std::uint64_t seconds = (*expiration + 999) / 1000;
         const auto now_s = static_cast<std::uint64_t>(now.count() / 1000);
-        const std::uint64_t age = now_s - std::min(now_s, all.timestamp().value_or(now_s));
+        // A delivery from another node lacks the time of its publish. An AMQP client's timestamp
+        // may mean anything, so it counts only if it fits the message's life.
+        const std::uint64_t stamp_s = all.timestamp().value_or(now_s);
+        std::uint64_t since_s = message.published_at_ms() / 1000;
+        if (since_s == 0) since_s = stamp_s + seconds >= now_s ? stamp_s : now_s;
+        const std::uint64_t age = now_s - std::min(now_s, since_s);
         // The core decides when a message has expired, so this one has some time left.
         const auto left = static_cast<std::uint32_t>(age < seconds ? seconds - age : 1);
         append_property(out, {PropertyId::message_expiry, left});
