@@ -15,7 +15,18 @@ std::uint64_t fingerprint_of(const Message& message) {
     return hash;
 }
 
+void sort_by_age(std::vector<StoredDelivery>& deliveries) {
+    std::ranges::stable_sort(deliveries, {}, &StoredDelivery::id);
+    // Less than half of all IDs are in use at a time, so the oldest follows a larger gap.
+    const auto before_gap =
+        std::ranges::adjacent_find(deliveries, [](const auto& low, const auto& high) {
+            return high.id - low.id > UINT16_MAX / 2;
+        });
+    if (before_gap != deliveries.end()) std::ranges::rotate(deliveries, std::next(before_gap));
+}
+
 void Flights::restore(const std::vector<StoredDelivery>& deliveries) {
+    if (!deliveries.empty()) next_id_ = unused_end_ = deliveries.back().id + 1U;
     // After a crash, the entry of QoS 1 is older than those of QoS 2, which may reuse its IDs.
     std::vector<bool> is_used(std::size_t{UINT16_MAX} + 1);
     for (const int qos : {2, 1}) {

@@ -29,9 +29,13 @@ struct Flight {
 
 [[nodiscard]] std::uint64_t fingerprint_of(const Message& message);
 
+/// Sorts them in the order in which they got their packet IDs, which wrap around.
+void sort_by_age(std::vector<StoredDelivery>& deliveries);
+
 class Flights {
 public:
-    /// Keeps the IDs of an earlier connection for the messages that will be delivered again.
+    /// Keeps the IDs of an earlier connection for the messages that will be delivered again. New IDs
+    /// follow the last of them.
     void restore(const std::vector<StoredDelivery>& deliveries);
     /// Returns the earlier delivery of a redelivered message, and forgets it.
     std::optional<StoredDelivery> take_earlier(const Message& message);

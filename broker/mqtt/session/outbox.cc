@@ -38,8 +38,9 @@ void Outbox::set_limits(const Properties& properties) {
     packet_bytes_max_ = properties.number(PropertyId::maximum_packet_size).value_or(UINT32_MAX);
 }
 
-void Outbox::restore(const std::vector<StoredDelivery>& deliveries) {
+void Outbox::restore(std::vector<StoredDelivery> deliveries) {
     if (deliveries.empty()) return;
+    sort_by_age(deliveries);
     flights_.restore(deliveries);
     for (const StoredDelivery& one : deliveries) {
         has_stored_unacknowledged_ |= one.qos == 1;
@@ -245,7 +246,9 @@ void Outbox::on_ack(const AckPacket& ack) {
     const auto is = [&](std::uint8_t qos, Flight::Phase phase) {
         return flight && flight->qos == qos && flight->phase == phase;
     };
-    if (ack.type == PacketType::puback) {
+    if (flight && (flight->qos == 1) != (ack.type == PacketType::puback)) {
+        context_.fail(Reason::protocol_error, "an acknowledgement does not fit its message's QoS");
+    } else if (ack.type == PacketType::puback) {
         if (is(1, Flight::Phase::published)) complete(*flight);
     } else if (ack.type == PacketType::pubcomp) {
         if (is(2, Flight::Phase::released)) complete(*flight);

@@ -18,7 +18,7 @@ public:
     /// Takes the client's limits from the properties of its CONNECT.
     void set_limits(const Properties& properties);
     /// Continues the deliveries of an earlier connection. CONNACK must have been sent.
-    void restore(const std::vector<StoredDelivery>& deliveries);
+    void restore(std::vector<StoredDelivery> deliveries);
     RetainedReads& retained() { return retained_; }
 
     bool is_consuming(ConsumerSlot slot) const {
