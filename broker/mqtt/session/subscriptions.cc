@@ -21,7 +21,8 @@ const Subscription* Subscriptions::find(ByteView filter) const {
 void Subscriptions::put(const Bytes& filter, const Subscription& subscription) {
     erase(filter);
     const auto added = all_.emplace(filter, subscription).first;
-    if (subscription.slot >= kFirstSharedSlot || has_wildcard(filter)) patterns_.push_back(&*added);
+    if (subscription.slot >= kFirstSharedSlot) shared_[subscription.slot] = &*added;
+    if (has_wildcard(filter)) ++wildcard_count_;
     if (subscription.options.no_local) ++no_local_count_;
     if (filter.find('*') != Bytes::npos) ++asterisk_count_;
 }
@@ -29,26 +30,59 @@ void Subscriptions::put(const Bytes& filter, const Subscription& subscription) {
 void Subscriptions::erase(const Bytes& filter) {
     const auto found = all_.find(filter);
     if (found == all_.end()) return;
-    std::erase(patterns_, &*found);
+    shared_.erase(found->second.slot);
+    if (has_wildcard(filter)) --wildcard_count_;
     if (found->second.options.no_local) --no_local_count_;
     if (filter.find('*') != Bytes::npos) --asterisk_count_;
     all_.erase(found);
 }
 
+template <class Visit>
+void Subscriptions::visit_matches(
+    Bytes& prefix, std::optional<ByteView> rest, const Visit& visit) const {
+    const auto first = all_.lower_bound(prefix);
+    if (first == all_.end() || !first->first.starts_with(prefix)) return;
+    // One candidate is compared as a whole.
+    if (const auto second = std::next(first);
+        second == all_.end() || !second->first.starts_with(prefix))
+        return visit(*first);
+    const std::size_t size = prefix.size();
+    const auto visit_filter = [&] {
+        if (const auto found = all_.find(prefix); found != all_.end()) visit(*found);
+    };
+    prefix += '#';
+    visit_filter();
+    if (!rest) return;
+    const std::size_t slash = rest->find('/');
+    const auto below = slash == ByteView::npos ? std::nullopt : std::optional(rest->substr(slash + 1));
+    const ByteView own = rest->substr(0, slash);
+    for (const ByteView level : {own, ByteView("+")}) {
+        prefix.resize(size);
+        prefix += level;
+        if (!below) visit_filter();
+        prefix += '/';
+        visit_matches(prefix, below, visit);
+    }
+}
+
 Grant Subscriptions::match(ConsumerSlot slot, ByteView topic, bool is_own) const {
     Grant grant;
     bool has_match = false;
-    const auto add = [&](const Subscription& one) {
+    const bool is_shared = slot >= kFirstSharedSlot;
+    const auto add = [&](const Map::value_type& candidate) {
+        const auto& [text, one] = candidate;
+        if (one.slot != slot || !matches(is_shared ? parse_filter(text)->filter : text, topic))
+            return;
         has_match = true;
         if (!is_own || !one.options.no_local) grant.add(one.options);
     };
-    const bool is_shared = slot >= kFirstSharedSlot;
-    if (!is_shared && patterns_.size() < all_.size())
-        if (const Subscription* const one = find(topic); one && one->slot == slot) add(*one);
-    for (const Map::value_type* const pattern : patterns_) {
-        const auto& [text, one] = *pattern;
-        if (one.slot == slot && matches(is_shared ? parse_filter(text)->filter : text, topic))
-            add(one);
+    if (is_shared) {
+        if (const auto found = shared_.find(slot); found != shared_.end()) add(*found->second);
+    } else if (wildcard_count_ == 0) {
+        if (const auto found = all_.find(topic); found != all_.end()) add(*found);
+    } else {
+        Bytes prefix;
+        visit_matches(prefix, topic, add);
     }
     // The message was routed before a subscription changed, or by a binding that an operator made.
     // It is dropped only if the exchange's wider wildcards can explain it.

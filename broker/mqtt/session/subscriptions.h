@@ -48,9 +48,15 @@ public:
     Grant match(ConsumerSlot slot, ByteView topic, bool is_own) const;
 
 private:
+    /// Calls `visit` for each filter that begins with `prefix`, and whose other levels may match those
+    /// in `rest`. The sorted map serves as a tree. It may append to `prefix`.
+    template <class Visit>
+    void visit_matches(Bytes& prefix, std::optional<ByteView> rest, const Visit& visit) const;
+
     Map all_;
-    /// This lists the filters that are shared or have wildcards.
-    std::vector<const Map::value_type*> patterns_;
+    /// Each shared subscription has its own slot.
+    std::map<ConsumerSlot, const Map::value_type*> shared_;
+    std::uint32_t wildcard_count_ = 0;
     std::uint32_t no_local_count_ = 0;
     std::uint32_t asterisk_count_ = 0;
 };
