@@ -133,6 +133,18 @@ void SessionQueues::detach(const Bytes& filter, ConsumerSlot slot, Done done) {
         std::move(done));
 }
 
+bool SessionQueues::may_be_imported(const Bytes& filter) const {
+    return context_.is_stored && has_binding_key(filter) && !filter.starts_with("$share/");
+}
+
+/// A session that came with imported definitions has bindings without stored subscriptions.
+void SessionQueues::remove_imported(const Bytes& filter) {
+    detach(filter, kQos1Slot, [this](const amqp::AmqpError* /*denied*/) {
+        change_->codes.push_back(Reason::no_subscription_existed);
+        continue_change();
+    });
+}
+
 void SessionQueues::subscribe(const SubscribePacket& packet) {
     change_ = std::make_unique<Change>(Change{PacketType::suback, packet.id});
     for (const SubscribePacket::Entry& one : packet.entries)
@@ -158,6 +170,7 @@ void SessionQueues::continue_change() {
         if (context_.failure) {
             change.codes.push_back(context_.failure->reason);
         } else if (change.answer == PacketType::unsuback && !old) {
+            if (may_be_imported(entry.filter)) return remove_imported(entry.filter);
             change.codes.push_back(Reason::no_subscription_existed);
         } else if (change.answer == PacketType::unsuback) {
             subscriptions_.erase(entry.filter);

@@ -79,6 +79,8 @@ private:
         const Bytes& filter, const Subscription& one, const Bytes& queue, Done done);
     /// Requires that the subscription has been erased or has moved to another slot.
     void detach(const Bytes& filter, ConsumerSlot slot, Done done);
+    bool may_be_imported(const Bytes& filter) const;
+    void remove_imported(const Bytes& filter);
     void continue_change();
     void finish_entry(const amqp::AmqpError* error);
     void finish_change();
