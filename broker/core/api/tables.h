@@ -24,6 +24,11 @@ inline constexpr ShortView kSessionTable = "amq.mqtt.sessions";
 inline constexpr std::size_t kSessionKeyMax = 230;
 /// The queues of stored sessions have this prefix.
 inline constexpr ByteView kSessionQueuePrefix = "mqtt-subscription-";
+/// The queues of shared subscriptions have that prefix and this suffix.
+inline constexpr ByteView kSharedQueueSuffix = "-shared";
+/// A shared subscription's queue is auto-delete, with this x-expires, if a clean session made it. A
+/// persistent session changes x-expires when it joins, and the queue then outlives its consumers.
+inline constexpr std::uint32_t kCleanGroupExpirySeconds = 30;
 /// Any other use of a table's queue is refused with this reason.
 inline constexpr ByteView kTableRefusal = "is reserved for MQTT";
 

@@ -296,7 +296,12 @@ Queue* BasicMethods::cancel(ChannelState& channel, Consumer& consumer, const Can
 }
 
 bool BasicMethods::is_done_with(const Queue& queue) {
-    return queue.entry.auto_delete && queue.had_consumer && queue.consumers.empty();
+    const QueueEntry& entry = queue.entry;
+    if (!entry.auto_delete || !queue.had_consumer || !queue.consumers.empty()) return false;
+    if (!entry.name.starts_with(kSessionQueuePrefix) || !entry.name.ends_with(kSharedQueueSuffix))
+        return true;
+    const auto expires = entry.arguments.find("x-expires");
+    return expires && expires->integer() == std::int64_t{kCleanGroupExpirySeconds} * 1000;
 }
 
 void BasicMethods::queue_lost_consumer(Queue& queue) {

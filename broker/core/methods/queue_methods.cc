@@ -187,7 +187,7 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) 
     if (permitted.has_error()) return permitted;
     const QueueEntry* const queue = vhost.find_queue(declare.queue);
     if (!queue) return make(channel, declare);
-    if (session.traits.stores_state && queue->persistent &&
+    if (session.traits.stores_state && queue->persistent && !declare.auto_delete &&
         queue->name.starts_with(kSessionQueuePrefix) &&
         changes_only_expiry(declare.arguments, queue->arguments))
         return change_expiry(channel, *queue, declare);

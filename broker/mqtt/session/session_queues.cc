@@ -78,13 +78,13 @@ void SessionQueues::attach(const Bytes& filter, const SubscriptionOptions& optio
         const Subscription* const old = subscriptions_.find(filter);
         one.slot = old ? old->slot : outbox_.unused_shared_slot();
         const MqttConfig& config = context_.config;
-        constexpr std::uint32_t kSharedSecondsMin = 60;
+        const bool is_kept = context_.is_stored || config.uses_quorum_queues;
         queue = declaration(
             shared_queue_name(parts.group, parts.filter),
             true,
-            std::max(config.session_expiry_max_s, kSharedSecondsMin));
-        // The first member decides whether the group collects messages while nobody is connected.
-        queue.auto_delete = !context_.is_stored && !config.uses_quorum_queues;
+            is_kept ? std::max(config.session_expiry_max_s, 2 * kCleanGroupExpirySeconds)
+                    : kCleanGroupExpirySeconds);
+        queue.auto_delete = !is_kept;
     }
     const Bytes name = queue.queue;
     if (outbox_.is_consuming(one.slot)) return bind_and_consume(filter, one, name, std::move(done));
