@@ -204,7 +204,7 @@ private:
         : shape_(std::move(shape)),
           choice_(shape_),
           keep_(std::move(keep)),
-          context_{call.api.pids, StatsView::of(call.query, call.api.clock.now())},
+          context_(column_context(call)),
           places_(std::move(places)) {}
     static Shape shape_for(const Call& call, const std::vector<MemberSaid>* others) {
         Shape shape(call.query);
