@@ -239,9 +239,12 @@ private:
                 {"subject", one.subject},
                 {"not_after_s", one.not_after.count() / 1000},
                 {"now_s", clock_.now().wall.count() / 1000}});
-        json::array alarms;
-        if (core.memory_alarm) alarms.push_back("memory resource limit alarm");
-        if (core.disk_alarm) alarms.push_back("free disk space alarm");
+        const auto alarms = [](bool memory, bool disk) {
+            json::array names;
+            if (memory) names.emplace_back("memory resource limit alarm");
+            if (disk) names.emplace_back("free disk space alarm");
+            return names;
+        };
         const Result<Volume> volume = volume_of(config_.data_dir);
         const Milliseconds uptime = clock_.now().monotonic - started_;
         return {
@@ -254,7 +257,8 @@ private:
             {"data_dir", config_.data_dir.string()},
             {"listeners", std::move(listeners)},
             {"certificates", std::move(certificates)},
-            {"alarms", std::move(alarms)},
+            {"alarms", alarms(core.memory_alarm, core.disk_alarm)},
+            {"local_alarms", alarms(watch_.alarm().memory, watch_.alarm().disk)},
             {"memory_bytes", watch_.memory_used_bytes()},
             {"memory_limit_bytes", watch_.memory_limit_bytes()},
             {"disk_free_bytes", volume.has_value() ? volume->free_bytes : 0},

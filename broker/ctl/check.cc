@@ -139,7 +139,9 @@ bool can_connect(const Endpoint& endpoint) {
 
 template <bool Fails, bool LocalOnly = false>
 int check_alarms(VerbContext& context) {
-    const json::value& alarms = context.status["alarms"];
+    // A broker of version 0.4.0 reports only the alarms of its whole cluster.
+    const bool is_local = LocalOnly && context.status.contains("local_alarms");
+    const json::value& alarms = context.status[is_local ? "local_alarms" : "alarms"];
     if (!Fails && context.wants_json()) return print_named(context, "alarms", alarms);
     std::string text;
     if (alarms.is_array())
