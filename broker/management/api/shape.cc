@@ -182,8 +182,12 @@ json::value Shape::sort_key(const json::object& row) const {
 
 std::optional<bool> Shape::is_named(const json::object& row) const {
     if (name_.empty()) return true;
-    for (const std::string_view key : {std::string_view("name"), kOwnName}) {
-        const json::value* const name = row.if_contains(key);
+    const json::value* const properties = row.if_contains(kProperties);
+    const json::value* const client_id = properties && properties->is_object()
+                                             ? properties->get_object().if_contains("client_id")
+                                             : nullptr;
+    for (const json::value* const name :
+         {row.if_contains("name"), row.if_contains(kOwnName), client_id}) {
         if (!name || !name->is_string()) continue;
         if (const std::optional<bool> found = finds_in(name->get_string()); found != false)
             return found;

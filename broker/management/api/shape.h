@@ -96,7 +96,7 @@ public:
 private:
     /// Is a page's `name` looked for in this key? A connection has an address and, from its client, a name.
     bool finds_by(std::string_view key) const {
-        return page_ && !name_.empty() && (key == "name" || key == kOwnName);
+        return page_ && !name_.empty() && (key == "name" || key == kOwnName || key == kProperties);
     }
     /// Nothing: it takes too long to find out.
     std::optional<bool> finds_in(std::string_view text) const;
@@ -105,6 +105,8 @@ private:
         std::vector<boost::json::object>& rows, std::size_t begin, std::size_t end) const;
 
     static constexpr std::string_view kOwnName = "user_provided_name";
+    /// An MQTT client's ID is among these.
+    static constexpr std::string_view kProperties = "client_properties";
 
     std::optional<ShapeFault> fault_;
     ColumnChoice columns_;
