@@ -84,7 +84,9 @@ function Actions({chosen, onDone}) {
   const start = async (action, text, below, done) => {
     const queues = [...chosen.values()];
     const what = queues.length === 1 ? queues[0].name : counted(queues.length, 'queue');
-    if (!await confirmed({title: `${action} ${what}?`, text, action})) return;
+    // A search or another page may hide some of the chosen queues.
+    const names = queues.length > 1 ? `${queues.map(one => one.name).join(', ')}. ` : '';
+    if (!await confirmed({title: `${action} ${what}?`, text: names + text, action})) return;
     await act(() => deleteEach(queues, below, done));
     onDone();
   };
