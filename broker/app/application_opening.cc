@@ -10,7 +10,7 @@ namespace lvt::broker {
 
 Result<void> Application::read_definition_files() {
     auto files = read_startup_definitions(
-        node_.config, node_.core->topology(), node_.passwords, node_.random, node_.log);
+        node_.config, &node_.core->topology(), node_.passwords, node_.random, node_.log);
     if (files.has_error()) return judge_import_fault(std::move(files).error());
     definition_files_ = std::move(*files);
     return {};

@@ -58,7 +58,7 @@ void keep_default_user(const Config& config, Random& random, ReadDefinitions& de
 }  // namespace
 
 Result<std::deque<DefinitionFile>> read_startup_definitions(
-    const Config& config, const Topology& topology, const PasswordRule& passwords, Random& random,
+    const Config& config, const Topology* topology, const PasswordRule& passwords, Random& random,
     LogSink& log) {
     std::deque<DefinitionFile> imports;
     const std::filesystem::path& path = config.load_definitions;
@@ -94,8 +94,9 @@ Result<std::deque<DefinitionFile>> read_startup_definitions(
         imports.push_back({file.string(), import_of(std::move(*definitions))});
         imports.back().import.is_configured = true;
     }
-    const auto last = topology.global_parameters().find(kImportedDigest);
-    const bool recorded = last != topology.global_parameters().end();
+    if (!topology) return imports;
+    const auto last = topology->global_parameters().find(kImportedDigest);
+    const bool recorded = last != topology->global_parameters().end();
     const Bytes value = fmt::format("\"{}\"", digest);
     if (config.definitions_skip_if_unchanged && recorded && last->second == value) {
         log.log(LogLevel::info, "load_definitions: {} is unchanged and skipped", path.string());

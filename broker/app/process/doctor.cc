@@ -9,7 +9,10 @@
 #include "broker/member/cluster_server.h"
 #include "broker/net/accept/listener.h"
 #include "broker/net/io/event_loop.h"
+#include "broker/net/tls/tls_context.h"
 #include "broker/node/data_directory.h"
+#include "broker/node/startup_definitions.h"
+#include "protocol/base/random.h"
 #include "storage/posix_fs.h"
 
 #include <sys/stat.h>
@@ -98,6 +101,33 @@ Finding examine_data_directory(const Config& config) {
                    config.disk_free_limit_bytes)};
 }
 
+/// Loads the certificates and keys of the TLS ports without which the broker does not start.
+void examine_certificates(const Config& config, std::vector<Finding>& findings) {
+    const auto load = [&findings](const TlsConfig& tls) {
+        Silence log;
+        const SystemClock clock;
+        const auto context = TlsContext::load(tls, clock, log);
+        findings.push_back(
+            context.has_value()
+                ? Finding{FindingKind::ok, tls.key + ": the certificate and its key can be used"}
+                : Finding{FindingKind::problem, context.error().message});
+    };
+    if (!config.tls_listeners.empty()) load(config.tls);
+    for_each_http_ports(config, [&load](const std::string&, const HttpPorts& ports) {
+        if (ports.tls_listener) load(ports.tls);
+    });
+}
+
+Finding examine_definitions(const Config& config) {
+    Silence log;
+    SystemRandom random;
+    const auto files = read_startup_definitions(config, nullptr, PasswordRule(), random, log);
+    if (files.has_value()) return {FindingKind::ok, "load_definitions: the files can be read"};
+    // The broker skips a faulty file that no setting names.
+    const bool stops_start = !config.definitions_are_unnamed;
+    return {stops_start ? FindingKind::problem : FindingKind::warning, files.error().message};
+}
+
 /// Detects a clock that is behind: no existing file may have been written in the future.
 Finding examine_clock(const Config& config) {
     const Milliseconds now = SystemClock{}.now().wall;
@@ -141,6 +171,8 @@ std::vector<Finding> examine(const Config& config) {
         for (const Port& port : ports_of(config))
             if (port.address.port != 0) findings.push_back(examine_port(port));
     if (!config.data_dir.empty()) findings.push_back(examine_data_directory(config));
+    examine_certificates(config, findings);
+    if (!config.load_definitions.empty()) findings.push_back(examine_definitions(config));
     findings.push_back(examine_clock(config));
     findings.push_back(examine_open_files());
     return findings;
