@@ -38,8 +38,12 @@ void Outbox::set_limits(const Properties& properties) {
     packet_bytes_max_ = properties.number(PropertyId::maximum_packet_size).value_or(UINT32_MAX);
 }
 
-void Outbox::restore(std::vector<StoredDelivery> deliveries) {
-    if (deliveries.empty()) return;
+void Outbox::restore(const StoredSession& stored) {
+    has_stored_reads_ = !stored.reads.empty();
+    for (const StoredRead& read : stored.reads)
+        if (subscriptions_.find(read.filter)) retained_.add(read);
+    if (stored.outgoing.empty()) return;
+    std::vector<StoredDelivery> deliveries = stored.outgoing;
     sort_by_age(deliveries);
     flights_.restore(deliveries);
     for (const StoredDelivery& one : deliveries) {
@@ -141,7 +145,8 @@ bool Outbox::handle(const Deliver& delivery) {
         append_mqtt_properties(grant.ids, *message, context_.config, context_.now.wall);
         head.properties = grant.ids;
     }
-    bool is_repeated = delivery.redelivered;
+    bool is_repeated = delivery.redelivered ||
+                       (is_retained && traits.qos == 2 && flights_.has_earlier_of(traits.unique_id));
     if (!is_repeated && delivery.slot == kQos1Slot && flights_.has_earlier()) {
         // Exactly-once delivery must not depend on a flag that a failover can lose.
         is_repeated = traits.unique_id != 0 && flights_.has_earlier_of(traits.unique_id);
@@ -163,10 +168,11 @@ bool Outbox::handle(const Deliver& delivery) {
             flight.phase = Flight::Phase::recording;
             record(flight, traits.unique_id);
         }
-        // A retained message is not sent again, so it need not be kept.
+        // A resumed session reads a retained message again, so it need not be kept.
         if (is_retained) flight.message.reset();
         flights_.add(std::move(flight));
     }
+    if (is_retained) retained_.on_sent(*message, head.id);
     if (is_sent && (head.qos == 0 || head.id != 0))
         transmit(message, head, size - head.payload_size);
     return true;
@@ -271,7 +277,10 @@ void Outbox::release(Flight& flight) {
 }
 
 void Outbox::settle(Flight& flight) {
-    if (flight.slot != 0) context_.link.acknowledge(flight.slot, flight.index);
+    if (flight.slot != 0)
+        context_.link.acknowledge(flight.slot, flight.index);
+    else
+        retained_.on_acknowledged(flight.id);
     flight.slot = 0;
     flight.message.reset();
 }
@@ -287,10 +296,16 @@ void Outbox::complete(Flight& flight) {
 std::vector<SlotProgress> Outbox::close() {
     // Without this consumer, another connection may have the session.
     if (context_.is_stored && is_consuming(kQos1Slot)) {
-        const std::vector<StoredDelivery> open = flights_.unacknowledged();
-        const Bytes value = open.empty() ? Bytes() : StoredSession::encode(open);
-        if (!open.empty() || has_stored_unacknowledged_)
-            context_.link.store(context_.entry(StoredSession::kUnacknowledgedKey, value), nullptr);
+        const auto store = [this](ByteView key, const auto& open, bool was_stored) {
+            const Bytes value = open.empty() ? Bytes() : StoredSession::encode(open);
+            if (!open.empty() || was_stored)
+                context_.link.store(context_.entry(key, value), nullptr);
+        };
+        store(
+            StoredSession::kUnacknowledgedKey,
+            flights_.unacknowledged(),
+            has_stored_unacknowledged_);
+        store(StoredSession::kReadsKey, retained_.incomplete(), has_stored_reads_);
     }
     std::vector<SlotProgress> progress;
     for (ConsumerSlot slot = kQos1Slot; slot < consumers_.size(); ++slot)

@@ -18,7 +18,7 @@ public:
     /// Takes the client's limits from the properties of its CONNECT.
     void set_limits(const Properties& properties);
     /// Continues the deliveries of an earlier connection. CONNACK must have been sent.
-    void restore(std::vector<StoredDelivery> deliveries);
+    void restore(const StoredSession& stored);
     RetainedReads& retained() { return retained_; }
 
     bool is_consuming(ConsumerSlot slot) const {
@@ -37,7 +37,7 @@ public:
     bool can_send() const;
     /// Encodes deliveries as far as the client's window and the output allow.
     void send();
-    /// Stores the packet IDs of QoS 1, and returns the progress for CloseSession.
+    /// Stores what the client has not acknowledged, and returns the progress for CloseSession.
     std::vector<SlotProgress> close();
 
 private:
@@ -82,6 +82,7 @@ private:
     bool is_stalled_ = false;
     bool has_prefetch_ = false;
     bool has_stored_unacknowledged_ = false;
+    bool has_stored_reads_ = false;
 };
 
 }  // namespace lvt::broker::mqtt

@@ -30,17 +30,17 @@ void end_table_read(Context& context, std::function<void()> done) {
         });
 }
 
-void RetainedReads::add(const Bytes& filter) {
+void RetainedReads::add(StoredRead read) {
     if (!reads_) reads_ = std::make_unique<Reads>();
     if (reads_->filters.size() > subscriptions_.all().size() + kRepeatedReadsMax)
         return context_.fail(
             Reason::quota_exceeded, "too many subscriptions wait for retained messages");
-    reads_->filters.push_back(filter);
+    reads_->filters.push_back(std::move(read));
     if (reads_->filters.size() == 1) begin();
 }
 
 void RetainedReads::begin() {
-    const auto key = ShortText::key_of(reads_->filters.front(), context_.config);
+    const auto key = ShortText::key_of(reads_->filters.front().filter, context_.config);
     begin_table_read(context_, kRetainedTable, key->view());
 }
 
@@ -48,6 +48,8 @@ const MessagePtr& RetainedReads::value_of(const MessagePtr& entry) {
     // A failover can repeat a read that has ended.
     if (!reads_ || reads_->is_ending) return nothing_;
     if (!entry->body().empty()) {
+        // A read starts with the first key also when a session resumes, and after a failover.
+        if (ByteView(entry->routing_key()) < reads_->filters.front().from_key) return nothing_;
         const auto update = reads_->updates.find(ByteView(entry->routing_key()));
         return update == reads_->updates.end() ? entry : update->second;
     }
@@ -61,9 +63,40 @@ const MessagePtr& RetainedReads::value_of(const MessagePtr& entry) {
     return nothing_;
 }
 
+void RetainedReads::on_sent(const Message& message, PacketId id) {
+    StoredRead& read = reads_->filters.front();
+    read.from_key = ByteView(message.routing_key());
+    if (id != 0 && context_.is_stored) unacknowledged_.emplace_back(id, read);
+    // No key lies between this one and the same with a null byte.
+    read.from_key += '\0';
+}
+
+void RetainedReads::on_acknowledged(PacketId id) {
+    const auto found =
+        std::ranges::find(unacknowledged_, id, &std::pair<PacketId, StoredRead>::first);
+    if (found != unacknowledged_.end()) unacknowledged_.erase(found);
+}
+
+std::vector<StoredRead> RetainedReads::incomplete() const {
+    std::map<Bytes, Bytes> from_keys;
+    const auto include = [&from_keys](const StoredRead& read) {
+        Bytes& from_key = from_keys.emplace(read.filter, read.from_key).first->second;
+        from_key = std::min(from_key, read.from_key);
+    };
+    for (const auto& [id, read] : unacknowledged_) include(read);
+    if (reads_) {
+        for (std::size_t at = reads_->is_ending ? 1 : 0; at < reads_->filters.size(); ++at)
+            include(reads_->filters[at]);
+    }
+    std::vector<StoredRead> out;
+    out.reserve(from_keys.size());
+    for (const auto& [filter, from_key] : from_keys) out.push_back({filter, from_key});
+    return out;
+}
+
 Grant RetainedReads::match(ByteView topic) const {
     Grant grant;
-    const Bytes& filter = reads_->filters.front();
+    const Bytes& filter = reads_->filters.front().filter;
     const Subscription* const subscription = subscriptions_.find(filter);
     if (subscription && matches(filter, topic)) grant.add(subscription->options);
     return grant;

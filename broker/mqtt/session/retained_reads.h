@@ -2,8 +2,11 @@
 #pragma once
 
 #include "broker/mqtt/session/context.h"
+#include "broker/mqtt/session/stored_session.h"
 #include "broker/mqtt/session/subscriptions.h"
 #include "protocol/base/ring.h"
+
+#include <list>
 
 namespace lvt::broker::mqtt {
 
@@ -19,7 +22,7 @@ public:
         : context_(context), subscriptions_(subscriptions) {}
 
     /// Requires a canonical filter that is bound already, so that no update is missed.
-    void add(const Bytes& filter);
+    void add(StoredRead read);
     /// Returns the message to send for a delivery of the table, or null. The result is valid until
     /// the next call of any function.
     const MessagePtr& value_of(const MessagePtr& entry);
@@ -27,10 +30,16 @@ public:
     /// Notes a live message with the retain flag. In a cluster it can overtake the table's older
     /// value, which the client must not get afterwards.
     void note_update(const MessagePtr& message);
+    /// The message of the last value_of() has this packet ID, or has none and needs no ack.
+    void on_sent(const Message& message, PacketId id);
+    void on_acknowledged(PacketId id);
+    /// Returns what a resumed session must read again.
+    std::vector<StoredRead> incomplete() const;
 
 private:
     struct Reads {
-        Ring<Bytes> filters;
+        /// The first is in progress, and its from_key follows the last message that was sent.
+        Ring<StoredRead> filters;
         /// The key is the routing key. An erased value is null.
         std::map<Bytes, MessagePtr, std::less<>> updates;
         std::size_t update_bytes = 0;
@@ -43,6 +52,8 @@ private:
     const Subscriptions& subscriptions_;
     /// It is null unless a read is in progress.
     std::unique_ptr<Reads> reads_;
+    /// The oldest comes first.
+    std::list<std::pair<PacketId, StoredRead>> unacknowledged_;
     const MessagePtr nothing_;
 };
 

@@ -233,7 +233,7 @@ void Session::accept(const StoredSession& stored) {
     append_property(properties, {PropertyId::maximum_packet_size, bytes_max});
     context_.answer(encode_connack(context_.version, Reason::success, stored.exists, properties));
     inbox_.restore(stored.incoming);
-    outbox_.restore(stored.outgoing);
+    outbox_.restore(stored);
     handshake_.reset();
     context_.deadline.reset();
     last_received_ = context_.now.monotonic;

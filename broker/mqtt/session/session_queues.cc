@@ -222,7 +222,7 @@ void SessionQueues::finish_change() {
     for (std::size_t at = 0; at < change.entries.size(); ++at) {
         const Change::Entry& entry = change.entries[at];
         if (!is_failure(change.codes[at]) && entry.retain_handling != RetainHandling::never)
-            outbox_.retained().add(entry.filter);
+            outbox_.retained().add({entry.filter});
     }
     change_.reset();
     context_.is_busy = false;

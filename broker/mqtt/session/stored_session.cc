@@ -30,6 +30,17 @@ Bytes StoredSession::encode(std::span<const StoredDelivery> deliveries) {
     return out;
 }
 
+Bytes StoredSession::encode(std::span<const StoredRead> reads) {
+    Bytes out(kMarker);
+    for (const StoredRead& one : reads) {
+        for (const Bytes* const text : {&one.filter, &one.from_key}) {
+            ByteWriter(out).u16(static_cast<std::uint16_t>(text->size()));
+            out += *text;
+        }
+    }
+    return out;
+}
+
 void StoredSession::add(ByteView key, ByteView value) {
     if (!value.starts_with(kMarker)) return;
     ByteReader in(value.substr(kMarker.size()));
@@ -41,6 +52,13 @@ void StoredSession::add(ByteView key, ByteView value) {
             static_cast<std::uint8_t>(bits & 3), (bits & 4) != 0, (bits & 8) != 0, in.u32()};
         if (in.ok() && options.id <= kVarintMax && parse_filter(in.rest()))
             subscriptions.emplace_back(in.rest(), options);
+    } else if (key == kReadsKey) {
+        reads.clear();
+        while (in.ok() && !in.rest().empty()) {
+            StoredRead one{Bytes(in.view(in.u16()))};
+            one.from_key = in.view(in.u16());
+            if (in.ok()) reads.push_back(std::move(one));
+        }
     } else if (key.starts_with("in.")) {
         if (const auto id = parse_number<PacketId>(key.substr(3))) incoming.push_back(*id);
     } else if (key.starts_with("out.") || key == kUnacknowledgedKey) {

@@ -17,18 +17,28 @@ struct StoredDelivery {
     std::uint64_t fingerprint = 0;
 };
 
+/// The retained messages of a subscription that the client has not completed.
+struct StoredRead {
+    Bytes filter;
+    /// The client has acknowledged the messages with lower routing keys.
+    Bytes from_key = {};
+};
+
 struct StoredSession {
     static constexpr ByteView kMarkerKey = "session";
     /// This value has only the format's version.
     static constexpr ByteView kMarker = "\1";
     /// This entry has the deliveries of QoS 1 that were unacknowledged at the last disconnection.
     static constexpr ByteView kUnacknowledgedKey = "unacknowledged";
+    /// This entry has the reads of retained messages that were incomplete at that time.
+    static constexpr ByteView kReadsKey = "retained";
 
     static Bytes subscription_key(ByteView filter);
     static Bytes incoming_key(PacketId id);
     static Bytes outgoing_key(PacketId id);
     static Bytes encode(ByteView filter, const SubscriptionOptions& options);
     static Bytes encode(std::span<const StoredDelivery> deliveries);
+    static Bytes encode(std::span<const StoredRead> reads);
 
     /// Adds an entry, or ignores it if it is invalid or has an unknown version.
     void add(ByteView key, ByteView value);
@@ -38,6 +48,7 @@ struct StoredSession {
     /// These publishes of QoS 2 wait for PUBREL.
     std::vector<PacketId> incoming;
     std::vector<StoredDelivery> outgoing;
+    std::vector<StoredRead> reads;
 };
 
 }  // namespace lvt::broker::mqtt
