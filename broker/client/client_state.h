@@ -141,8 +141,8 @@ private:
     bool is_draining_ = false;                           // guarded by mutex_
     bool is_closing_ = false;                            // guarded by mutex_
 
-    bool is_connection_closing_ = false;                 // guarded by mutex_
-    std::optional<Result<void>> close_result_;           // guarded by mutex_
+    bool is_connection_closing_ = false;        // guarded by mutex_
+    std::optional<Result<void>> close_result_;  // guarded by mutex_
     /// It lasts until close(), so that a forked child never destroys the parent's connection.
     std::shared_ptr<ClientState> self_;
 

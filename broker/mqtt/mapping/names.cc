@@ -79,7 +79,8 @@ Bytes session_queue_name(ByteView client_id, std::uint8_t qos) {
 }
 
 Bytes shared_queue_name(ByteView group, ByteView filter) {
-    return mqtt_queue_name(kSessionQueuePrefix, fmt::format("{}/{}", group, filter), kSharedQueueSuffix);
+    return mqtt_queue_name(
+        kSessionQueuePrefix, fmt::format("{}/{}", group, filter), kSharedQueueSuffix);
 }
 
 Bytes will_queue_name(ByteView client_id) { return mqtt_queue_name("mqtt-will-", client_id, ""); }

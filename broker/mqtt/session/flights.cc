@@ -18,10 +18,9 @@ std::uint64_t fingerprint_of(const Message& message) {
 void sort_by_age(std::vector<StoredDelivery>& deliveries) {
     std::ranges::stable_sort(deliveries, {}, &StoredDelivery::id);
     // Less than half of all IDs are in use at a time, so the oldest follows a larger gap.
-    const auto before_gap =
-        std::ranges::adjacent_find(deliveries, [](const auto& low, const auto& high) {
-            return high.id - low.id > UINT16_MAX / 2;
-        });
+    const auto before_gap = std::ranges::adjacent_find(
+        deliveries,
+        [](const auto& low, const auto& high) { return high.id - low.id > UINT16_MAX / 2; });
     if (before_gap != deliveries.end()) std::ranges::rotate(deliveries, std::next(before_gap));
 }
 

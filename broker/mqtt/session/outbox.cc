@@ -145,8 +145,8 @@ bool Outbox::handle(const Deliver& delivery) {
         append_mqtt_properties(grant.ids, *message, context_.config, context_.now.wall);
         head.properties = grant.ids;
     }
-    bool is_repeated = delivery.redelivered ||
-                       (is_retained && traits.qos == 2 && flights_.has_earlier_of(traits.unique_id));
+    bool is_repeated = delivery.redelivered || (is_retained && traits.qos == 2 &&
+                                                flights_.has_earlier_of(traits.unique_id));
     if (!is_repeated && delivery.slot == kQos1Slot && flights_.has_earlier()) {
         // Exactly-once delivery must not depend on a flag that a failover can lose.
         is_repeated = traits.unique_id != 0 && flights_.has_earlier_of(traits.unique_id);

@@ -54,7 +54,8 @@ void Subscriptions::visit_matches(
     visit_filter();
     if (!rest) return;
     const std::size_t slash = rest->find('/');
-    const auto below = slash == ByteView::npos ? std::nullopt : std::optional(rest->substr(slash + 1));
+    const auto below =
+        slash == ByteView::npos ? std::nullopt : std::optional(rest->substr(slash + 1));
     const ByteView own = rest->substr(0, slash);
     for (const ByteView level : {own, ByteView("+")}) {
         prefix.resize(size);
