@@ -106,6 +106,17 @@ TEST(Topology, ForgetsAnAutoDeleteExchangeWithItsLastBinding) {
     EXPECT_TRUE(topology.entries().empty());
 }
 
+TEST(Topology, RemembersAllThatWentWithAQueue) {
+    lvt::api::Topology topology;
+    topology.record(amqp::ExchangeDeclare{.exchange = "events", .auto_delete = true}, 0ms);
+    topology.record(amqp::QueueDeclare{.queue = "a"}, 0ms);
+    topology.record(amqp::QueueBind{0, "a", "events"}, 0ms);
+    const lvt::api::Topology::Entries forgotten = topology.forget_queue("a");
+    EXPECT_TRUE(topology.entries().empty());
+    topology.remember(forgotten, 0ms);
+    EXPECT_EQ(topology.entries().size(), 3u);
+}
+
 TEST(Topology, ForgetsAQueueThatHasExpired) {
     lvt::api::Topology topology;
     amqp::QueueDeclare declare{.queue = "reply"};

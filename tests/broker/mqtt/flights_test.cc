@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+
 namespace lvt::broker::mqtt {
 namespace {
 
@@ -13,6 +15,17 @@ TEST(Flights, PacketIdsWrapAroundThoseInUse) {
     EXPECT_EQ(held, 2);
     for (int round = 0; round < 2; ++round)
         for (int id = 3; id < UINT16_MAX; ++id) ASSERT_EQ(flights.unused_id(), id);
+}
+
+TEST(Flights, NewIdsFollowTheYoungestRestoredOne) {
+    std::vector<StoredDelivery> stored{{10, 2}, {2, 2}, {UINT16_MAX, 2}, {UINT16_MAX - 1, 1}};
+    sort_by_age(stored);
+    std::vector<int> ids;
+    std::ranges::transform(stored, std::back_inserter(ids), &StoredDelivery::id);
+    EXPECT_EQ(ids, (std::vector<int>{UINT16_MAX - 1, UINT16_MAX, 2, 10}));
+    Flights flights;
+    flights.restore(stored);
+    EXPECT_EQ(flights.unused_id(), 11);
 }
 
 }  // namespace

@@ -321,7 +321,7 @@ class Queues(ManagementCase):
         channel.connection.process_data_events(0)
         for row in self.get("/consumers")[0], self.get("/queues/%2F/q")["consumer_details"][0]:
             self.assertEqual(2, row["messages_unacknowledged"])
-            self.assertLess(row["unacknowledged_ms"], 600000)
+            self.assertIn(row["unacknowledged_ms"], range(600000))
             self.assertEqual(3600000, row["consumer_timeout"])
             self.assertEqual("worker 7", row["channel_details"]["user_provided_name"])
 

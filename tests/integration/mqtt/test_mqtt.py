@@ -31,7 +31,7 @@ class Device:
         self.client.on_connect = lambda _, __, ___, code, *more: self.events.put(code)
         self.client.on_subscribe = lambda *_: self.events.put("subscribed")
         self.client.on_message = lambda _, __, message: self.events.put(message)
-        self.client.ws_set_options("/ws")
+        self.client.ws_set_options("/ws" if version == paho.MQTTv5 else "/ws/")
         if context:
             self.client.tls_set_context(context)
         self.client.connect("127.0.0.1", port, keepalive=3600)
@@ -255,6 +255,25 @@ class Topics(MqttCase):
         self.assertEqual(0, second.expect(wire.UNSUBACK).body[-1])
         self.assertEqual({}, self.queues())
 
+    def test_a_group_outlives_its_consumers_once_a_persistent_member_has_joined(self):
+        members = [self.client("first"), self.client("worker", properties=LASTING),
+                   self.client("third")]
+        for member in members:
+            member.subscribe({"$share/g/jobs": 1})
+        for member in members:
+            self.disconnect(member)
+        self.publish(self.client("writer"), "jobs", "kept")
+        worker = self.client("worker", present=True, clean=False, properties=LASTING)
+        self.assertEqual(b"kept", self.receive(worker).payload)
+
+    def test_an_old_amqp_timestamp_does_not_shorten_the_expiry(self):
+        reader = self.client("reader")
+        reader.subscribe({"t": 0})
+        self.connect().channel().basic_publish("amq.topic", "t", b"x", pika.BasicProperties(
+            expiration="3600000", timestamp=int(time.time()) - 7200))
+        expiry = dict(self.receive(reader).properties)[wire.PROPERTIES["message-expiry"][0]]
+        self.assertGreater(expiry, 3000)
+
     def test_no_local_identifiers_aliases_and_the_client_s_packet_size(self):
         reader = self.client("reader", properties={"maximum-packet-size": 100})
         writer = self.client("writer")
@@ -296,6 +315,59 @@ class Sessions(MqttCase):
             packet = reader.expect(wire.PUBLISH)
             self.assertEqual((earlier, 8), (reader.message_of(packet), packet.flags & 8))
         self.assertEqual(b"last", self.receive(reader).payload)
+
+    def test_a_resumed_session_gets_the_retained_messages_that_it_has_not_acknowledged(self):
+        writer = self.client("writer")
+        for number in range(9):
+            self.publish(writer, f"config/{number}", retain=True)
+        options = {"properties": {**LASTING, "receive-maximum": 2}, "clean": False}
+        reader = self.client("reader", **options)
+        reader.subscribe({"config/#": 1})
+        for acknowledges in (True, True, False, False):
+            self.receive(reader, acknowledges)
+        self.disconnect(reader)
+        reader = self.client("reader", present=True, **options)
+        self.assertEqual([f"config/{number}".encode() for number in range(2, 9)],
+                         [self.receive(reader).topic for _ in range(7)])
+        self.disconnect(reader)
+        reader = self.client("reader", present=True, **options)
+        self.publish(writer, "config/live")
+        self.assertEqual(b"config/live", self.receive(reader).topic)
+
+    def test_releases_are_repeated_in_their_order(self):
+        options = {"properties": LASTING, "clean": False}
+        reader, writer = self.client("reader", **options), self.client("writer")
+        reader.subscribe({"t": 2})
+        for number in range(1, 13):
+            writer.send(writer.publish_bytes(Message("t", "x", 2, False, number)))
+            reader.send(wire.acknowledgement(wire.PUBREC, self.receive(reader).packet_id))
+            reader.expect(wire.PUBREL)
+        self.disconnect(reader)
+        reader = self.client("reader", present=True, **options)
+        self.assertEqual(list(range(1, 13)),
+                         [reader.expect(wire.PUBREL).packet_id for _ in range(12)])
+        reader.send(wire.acknowledgement(wire.PUBACK, 1))
+        self.is_closed(reader, 0x82)
+
+    def test_an_imported_session_can_unsubscribe(self):
+        name = "mqtt-subscription-deviceqos1"
+        channel = self.connect().channel()
+        channel.queue_declare(name, durable=True)
+        for key in ("old", "kept"):
+            channel.queue_bind(name, "amq.topic", key)
+        device, writer = self.client("device", level=4, clean=False), self.client("writer")
+        device.send(wire.packet(wire.UNSUBSCRIBE, b"\0\1" + wire.text("old")))
+        device.expect(wire.UNSUBACK)
+        for topic in ("old", "kept"):
+            self.publish(writer, topic)
+        self.assertEqual(b"kept", self.receive(device).topic)
+
+    def test_a_search_finds_a_connection_by_its_client_id(self):
+        for name in ("thermostat-17", "lamp"):
+            self.client(name)
+        found = self.get("/connections?page=1&name=thermo")["items"]
+        self.assertEqual(["thermostat-17"],
+                         [one["client_properties"]["client_id"] for one in found])
 
     def test_the_queues_follow_the_session_s_expiry(self):
         client = self.client("c", properties=LASTING)
@@ -444,6 +516,7 @@ class Refusals(MqttCase):
 
     def test_a_store_with_entries_is_not_deleted_as_empty(self):
         self.publish(self.client("device"), "plant/setpoint", retain=True)
+        self.assertEqual(1, self.get("/queues/%2F/amq.mqtt.retained")["messages"])
         self.done(400, "DELETE", "/queues/%2F/amq.mqtt.retained?if-empty=true")
 
     def test_reconnections_do_not_use_up_the_default_delivery_limit(self):

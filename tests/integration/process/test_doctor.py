@@ -9,6 +9,7 @@ import time
 import unittest
 from pathlib import Path
 
+from certificates import Authority
 from leveret_broker import LEVERET, Broker, needs_own_broker
 
 
@@ -33,6 +34,18 @@ class DoctorTest(unittest.TestCase):
         self.assertEqual(0, code, said)
         self.assertIn(f"ok       data directory {self.data}: ", said)
         self.assertFalse(self.data.exists())
+
+    def test_files_that_would_stop_the_start(self):
+        authority = Authority(self.directory)
+        (certificate, key), (_, other_key) = authority.issue("own"), authority.issue("other")
+        missing = self.directory / "missing"
+        for code, changed in ((0, {}), (1, {"ssl_options.certfile": missing}),
+                              (1, {"ssl_options.keyfile": other_key}),
+                              (1, {"load_definitions": missing})):
+            keys = {"listeners.ssl.default": "127.0.0.1:0", "ssl_options.certfile": certificate,
+                    "ssl_options.keyfile": key, **changed}
+            words = [word for name, value in keys.items() for word in ("--set", f"{name}={value}")]
+            self.assertEqual(code, self.findings(0, *words)[0], changed)
 
     def test_a_port_with_another_broker(self):
         other = Broker(settings=["server.version=3.6.6"]).start()

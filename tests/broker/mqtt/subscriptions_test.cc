@@ -1,0 +1,39 @@
+#include "broker/mqtt/session/subscriptions.h"
+
+#include <gtest/gtest.h>
+
+#include <random>
+
+namespace lvt::broker::mqtt {
+namespace {
+
+/// Returns one to four levels, each of which is one of `words`.
+Bytes random_levels(std::mt19937& random, const std::vector<ByteView>& words) {
+    Bytes out(words[random() % words.size()]);
+    for (auto more = random() % 4; more > 0; --more)
+        out.append("/").append(words[random() % words.size()]);
+    return out;
+}
+
+TEST(Subscriptions, FindEachMatchingFilterOnce) {
+    for (unsigned seed = 1; seed <= 50; ++seed) {
+        std::mt19937 random(seed);
+        Subscriptions subscriptions;
+        for (unsigned count = 0; count < seed; ++count) {
+            Bytes filter = random_levels(random, {"a", "ab", "", "+", "$s"});
+            if (random() % 3 == 0) filter = random() % 8 == 0 ? "#" : filter + "/#";
+            subscriptions.put(filter, {{.qos = 1, .id = 1}, kQos1Slot});
+        }
+        for (int count = 0; count < 100; ++count) {
+            const Bytes topic = random_levels(random, {"a", "ab", "", "$s"});
+            Grant expected;
+            for (const auto& [filter, one] : subscriptions.all())
+                if (matches(filter, topic)) expected.add(one.options);
+            ASSERT_EQ(subscriptions.match(kQos1Slot, topic, false).ids, expected.ids)
+                << "seed " << seed << ", topic " << topic;
+        }
+    }
+}
+
+}  // namespace
+}  // namespace lvt::broker::mqtt
