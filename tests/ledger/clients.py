@@ -1,0 +1,109 @@
+"""The threads that use a way in or out, and connect again after every failure."""
+
+import contextlib
+import itertools
+import threading
+import time
+
+import mqtt_wire
+from ledger import Message
+
+BATCH = 5
+
+
+class Reconnecting(threading.Thread):
+    """It repeats step() on an open way until `stopping` is set. It tries the nodes in turn."""
+
+    def __init__(self, way, nodes, ledger):
+        super().__init__(daemon=True)
+        self.way, self.nodes, self.ledger = way, nodes, ledger
+        self.stopping = threading.Event()
+        self.failures = []
+        self.is_open = False
+
+    def run(self):
+        while not self.stopping.is_set():
+            self.attempt(self.step)
+        self.disconnect()
+
+    def attempt(self, action):
+        try:
+            if not self.is_open:
+                first = len(self.failures) % len(self.nodes)
+                self.way.open(self.nodes[first:] + self.nodes[:first])
+                self.is_open = True
+            action()
+        except (AssertionError, mqtt_wire.Malformed) as fault:
+            self.ledger.faults.append(str(fault))
+            self.stopping.set()
+        except Exception as failure:  # Each library has its own kinds.
+            self.failures.append(repr(failure))
+            self.disconnect()
+            time.sleep(0.05)
+
+    def disconnect(self):
+        self.is_open = False
+        with contextlib.suppress(Exception):
+            self.way.close()
+
+    def stop(self):
+        self.stopping.set()
+        if self.is_alive():
+            self.join()
+
+
+class Publisher(Reconnecting):
+    """It sends each message until that is confirmed."""
+
+    def __init__(self, way, nodes, ledger, random):
+        super().__init__(way, nodes, ledger)
+        self.messages = (Message(number, random.choice((10, 10, 300, 300, 3000, 20_000)))
+                         for number in itertools.count(1))
+        self.target = None
+        self.sends_duplicates = False
+        self.batch = []
+        self.confirmed = 0
+
+    def confirm(self, message):
+        self.confirmed += not self.ledger.is_confirmed(message)
+        self.ledger.confirmed(message)
+
+    def step(self):
+        self.batch = [message for message in self.batch if not self.ledger.is_confirmed(message)]
+        self.batch = self.batch or list(itertools.islice(self.messages, BATCH))
+        for message in self.batch:
+            self.ledger.sent(message)
+        self.way.publish(self.target, self.batch, self.confirm)
+        if self.sends_duplicates:
+            self.ledger.sent(self.batch[0])
+            self.way.publish(self.target, self.batch[:1], self.confirm)
+        time.sleep(0.02)
+
+    def publish_now(self, target, count):
+        """Returns the first `count` messages when they are confirmed. The thread must not run."""
+        self.target = target
+        while self.confirmed < count and len(self.failures) < 100:
+            self.attempt(self.step)
+        assert self.confirmed >= count, self.failures[-1]
+        return [entry.message for entry in self.ledger.entries.values()]
+
+
+class Consumer(Reconnecting):
+    # Until it hurries, it is slower than the publisher, so that a backlog builds up.
+    hurries = False
+    received = 0
+
+    def step(self):
+        asked_at = self.ledger.now()
+        try:
+            deliveries = self.way.receive()
+        except Exception:
+            self.ledger.in_doubt += self.way.loses_per_failure
+            raise
+        for delivery in deliveries:
+            self.ledger.delivered(delivery, len(self.failures), asked_at)
+        self.received += len(deliveries)
+        if deliveries:
+            self.ledger.settled(self.way.acknowledge(deliveries))
+        if not self.hurries:
+            time.sleep(0.007 * len(deliveries))

@@ -1,0 +1,175 @@
+"""The events, which happen to one node, the victim, while messages are on their way."""
+
+import signal
+import time
+
+import released
+from deployment import Deployment, api, ctl, eventually
+from leveret_broker import LEVERET
+
+# This outlasts the election of a new leader.
+OUTAGE_S = 2.5
+
+
+class Event:
+    # The victim's clients lose their connections.
+    interrupts = False
+    # What was not durable or replicated may be undone.
+    is_failure = False
+    needs_relays = False
+
+    def __init__(self, scenario):
+        self.scenario = scenario
+
+    def prepare(self, deployment):
+        """This precedes the start of the nodes."""
+
+    def happen(self, deployment, victim):
+        time.sleep(0.3)
+
+    def check(self):
+        """This follows the end of the traffic."""
+
+
+class Stop(Event):
+    interrupts = True
+
+    def happen(self, deployment, victim):
+        self.end(victim)
+        time.sleep(1 if deployment.cluster else 0)
+        deployment.start([victim])
+
+    def end(self, node):
+        code = node.stop()
+        assert code == 0, f"node {node.name} has stopped with {code}"
+
+
+class Kill(Stop):
+    is_failure = True
+
+    def end(self, node):
+        node.broker.kill()
+
+
+class PowerCut(Kill):
+    """All nodes lose what they have not synced."""
+
+    def prepare(self, deployment):
+        deployment.watch_syncs(self.scenario.seed)
+
+    def happen(self, deployment, victim):
+        for node in deployment.nodes:
+            node.broker.process.kill()
+        for node in deployment.nodes:
+            node.broker.process.wait()
+            node.power.strike(torn=self.scenario.seed % 2 == 0)
+        deployment.start(deployment.nodes)
+
+
+class Repair(Kill):
+    """The victim's journal is damaged, so it must get its replicas again."""
+
+    def end(self, node):
+        super().end(node)
+        for path in (node.data / "journal").iterdir():
+            with path.open("r+b") as file:
+                file.write(b"\xff" * 4096)
+
+
+class Upgrade(Stop):
+    is_failure = True
+
+    def prepare(self, deployment):
+        binary = released.previous_release().binary(self.scenario.directory)
+        for node in deployment.nodes:
+            node.binary = binary or LEVERET
+
+    def happen(self, deployment, victim):
+        for node in sorted(deployment.nodes, key=lambda one: one is not victim):
+            node.binary = LEVERET
+            super().happen(deployment, node)
+
+
+class Hang(Event):
+    interrupts = is_failure = True
+
+    def happen(self, deployment, victim):
+        victim.broker.process.send_signal(signal.SIGSTOP)
+        time.sleep(OUTAGE_S)
+        victim.broker.process.send_signal(signal.SIGCONT)
+
+
+class Partition(Event):
+    """The connections to the victim, or to all nodes, go silent."""
+
+    interrupts = is_failure = needs_relays = True
+
+    def happen(self, deployment, victim):
+        relays = [relay for node, relay in zip(deployment.nodes, deployment.cluster.relays)
+                  if node is victim or self.scenario.seed % 2 == 0]
+        end = time.monotonic() + OUTAGE_S
+        while time.monotonic() < end:
+            for relay in relays:
+                relay.silence()
+            time.sleep(0.002)
+        for relay in relays:
+            relay.cut()
+
+
+class Backup(Event):
+    def happen(self, deployment, victim):
+        scenario = self.scenario
+        self.copies = []
+        for number in range(2):
+            copy = scenario.add_deployment(Deployment(scenario.directory / f"copy-{number}"))
+            began_at = scenario.ledger.now()
+            ctl(victim, "backup", copy.nodes[0].data)
+            self.copies.append((copy, began_at, scenario.ledger.now()))
+
+    def check(self):
+        for copy, began_at, ended_at in self.copies:
+            # An isolated broker runs no links.
+            copy.nodes[0].binary = self.scenario.directory / "isolated"
+            copy.nodes[0].binary.write_text(f'#!/bin/sh\nexec "{LEVERET}" "$@" --isolated\n')
+            copy.nodes[0].binary.chmod(0o755)
+            copy.start()
+            self.scenario.ledger.check_backup(began_at, ended_at, self.contents(copy))
+            copy.close()
+
+    @staticmethod
+    def contents(copy):
+        """Messages that are delayed, or that expire into another queue, take some rounds."""
+        bodies, quiet_since = set(), time.monotonic()
+        while time.monotonic() < quiet_since + 1.5:
+            if found := copy.sweep().keys() - bodies:
+                bodies, quiet_since = bodies | found, time.monotonic()
+            time.sleep(0.1)
+        return bodies
+
+
+class Alarm(Event):
+    def happen(self, deployment, victim):
+        verb, on, off = (("set_vm_memory_high_watermark", "0.00001", "0.4"),
+                         ("set_disk_free_limit", "900TB", "1MB"))[self.scenario.seed % 2]
+        ctl(victim, verb, on)
+        time.sleep(1)
+        ctl(victim, verb, off)
+
+    def check(self):
+        node = self.scenario.node
+        eventually(lambda: api(node, "GET", "/health/checks/alarms"), "the alarm has ended")
+
+
+class ChangedPolicy(Event):
+    def happen(self, deployment, victim):
+        for limit in range(100_000, 100_003):
+            api(victim, "PUT", "/operator-policies/%2F/wide",
+                {"pattern": "", "apply-to": "queues",
+                 "definition": {"max-length": limit, "message-ttl": 100 * limit}})
+            time.sleep(0.05)
+            api(victim, "DELETE", "/operator-policies/%2F/wide")
+
+
+EVENTS = {"none": Event, "stop": Stop, "kill": Kill, "power-cut": PowerCut, "hang": Hang,
+          "partition": Partition, "repair": Repair, "backup": Backup, "upgrade": Upgrade,
+          "alarm": Alarm, "policy": ChangedPolicy}

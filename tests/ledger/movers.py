@@ -1,0 +1,224 @@
+"""The movers, which take messages from the publisher's queue, `first`, to the consumer's."""
+
+import time
+
+from clients import Reconnecting
+from deployment import Deployment, api, ctl, eventually
+from queues import set_policy
+from ways_in import Target, urls_of
+from ways_out import Acks, Transactions, WayOut
+
+TO_LAST = {"dead-letter-exchange": "amq.topic", "dead-letter-routing-key": "out"}
+HERE = "amqp://"
+
+
+class Worker(Reconnecting):
+    """It calls `handle` with its channel, each message of `first`, and whether it has seen that."""
+
+    def __init__(self, scenario, way, handle):
+        super().__init__(way("first"), scenario.deployment.nodes, scenario.ledger)
+        self.handle = handle
+        self.seen = set()
+
+    def step(self):
+        for delivery in self.way.receive():
+            is_known = delivery.body in self.seen
+            self.seen.add(delivery.body)
+            self.handle(self.way.channel, delivery.receipt, is_known)
+
+
+class Operator(Reconnecting):
+    """It repeats a command of `leveret ctl`."""
+
+    def __init__(self, scenario, *words):
+        super().__init__(WayOut(None), scenario.deployment.nodes, scenario.ledger)
+        self.words = words
+
+    def step(self):
+        ctl(self.way.node, *self.words)
+        time.sleep(0.1)
+
+
+def reject(channel, message, _is_known):
+    channel.basic_reject(message.delivery_tag, requeue=False)
+
+
+def forward(channel, message, _is_known):
+    channel.basic_publish(message, "amq.topic", "out")
+    channel.basic_ack(message.delivery_tag)
+    channel.tx_commit()
+
+
+class Mover:
+    """This one moves nothing: the publisher writes to the consumer's queue."""
+
+    has_first_queue = False
+    keeps_order = True
+    # A failure can repeat a message even on a single node.
+    is_at_least_once = False
+
+    def __init__(self, scenario):
+        self.scenario = scenario
+        self.node = scenario.node
+        self.threads = []
+
+    def prepare(self):
+        """Returns the publisher's target. The test starts `threads` afterwards."""
+        return Target("out", self.scenario.last)
+
+    def after_event(self):
+        pass
+
+    def set_parameter(self, component, value):
+        api(self.node, "PUT", f"/parameters/{component}/%2F/mover",
+            {"value": {"reconnect-delay": 1, **value}})
+
+
+class Delays(Mover):
+    keeps_order = False
+
+    def prepare(self):
+        api(self.node, "PUT", "/exchanges/%2F/delayed", {
+            "type": "x-delayed-message", "durable": True,
+            "arguments": {"x-delayed-type": "fanout"}})
+        api(self.node, "POST", "/bindings/%2F/e/amq.topic/e/delayed", {"routing_key": "in"})
+        self.scenario.bind(self.scenario.last, "in", "delayed")
+        return Target("in", self.scenario.last, 300)
+
+
+class FederatedExchange(Mover):
+    is_at_least_once = True
+
+    def prepare(self):
+        api(self.node, "PUT", "/exchanges/%2F/federated", {"type": "topic", "durable": True})
+        self.scenario.bind(self.scenario.last, "in", "federated")
+        self.set_parameter("federation-upstream", {"uri": HERE, "exchange": "amq.topic"})
+        api(self.node, "PUT", "/policies/%2F/federated",
+            {"pattern": "^federated$", "definition": {"federation-upstream": "mover"}})
+        eventually(lambda: any(
+            one["routing_key"] == "in"
+            for one in api(self.node, "GET", "/exchanges/%2F/amq.topic/bindings/source")
+        ) and api(self.node, "GET", "/federation-links")[0]["status"] == "running", "the link runs")
+        return Target("in", None)
+
+
+class Drain(Mover):
+    """The publisher writes to another broker."""
+
+    is_at_least_once = True
+
+    def prepare(self):
+        scenario = self.scenario
+        old = scenario.add_deployment(Deployment(scenario.directory / "old"))
+        old.start()
+        api(old.nodes[0], "PUT", f"/queues/%2F/{scenario.last}", {"durable": True})
+        api(old.nodes[0], "POST", f"/bindings/%2F/e/amq.topic/q/{scenario.last}",
+            {"routing_key": "out"})
+        scenario.publisher.disconnect()
+        scenario.publisher.nodes = old.nodes
+        self.threads = [Operator(scenario, "drain", "--from", urls_of(old.nodes)[0] + "/%2F")]
+        return super().prepare()
+
+
+class FromFirst(Mover):
+    has_first_queue = True
+
+    def prepare(self):
+        self.scenario.declare("first", 0, is_entry=True)
+        self.scenario.bind("first", "in")
+        self.connect()
+        return Target("in", "first")
+
+
+class DeadLetters(FromFirst):
+    def connect(self):
+        set_policy(self.node, "first", TO_LAST)
+        self.threads = [Worker(self.scenario, Acks, reject)]
+
+
+class Expiry(FromFirst):
+    def connect(self):
+        set_policy(self.node, "first", {"message-ttl": 100, **TO_LAST})
+
+
+class Retries(FromFirst):
+    keeps_order = False
+
+    def connect(self):
+        set_policy(self.node, "first",
+                   {"delayed-retry-type": "all", "delayed-retry-min": 100, **TO_LAST})
+        self.threads = [Worker(self.scenario, Acks, lambda channel, message, is_known:
+                               channel.basic_reject(message.delivery_tag, requeue=not is_known))]
+
+
+class Results(FromFirst):
+    """A worker publishes each job's result, and acknowledges the job, in one transaction."""
+
+    def connect(self):
+        self.threads = [Worker(self.scenario, Transactions, forward)]
+
+
+class Move(FromFirst):
+    def connect(self):
+        self.threads = [Operator(self.scenario, "move_messages", "first", self.scenario.last)]
+
+
+class Redrive(FromFirst):
+    """Each message dies once, and returns to `first`."""
+
+    keeps_order = False
+
+    def connect(self):
+        self.scenario.declare("dead", 1)
+        set_policy(self.node, "first",
+                   {"dead-letter-exchange": "", "dead-letter-routing-key": "dead"})
+        self.threads = [Worker(self.scenario, Transactions, self.handle),
+                        Operator(self.scenario, "retry_messages", "dead")]
+
+    @staticmethod
+    def handle(channel, message, is_known):
+        if is_known:
+            return forward(channel, message, is_known)
+        reject(channel, message, is_known)
+        channel.tx_commit()
+
+
+class Shovel(FromFirst):
+    is_at_least_once = True
+    key = "out"
+
+    def connect(self):
+        self.set_parameter("shovel", {"src-uri": HERE, "src-queue": "first", "dest-uri": HERE,
+                                      "dest-exchange": "amq.topic", "dest-exchange-key": self.key})
+
+
+class Parking(Shovel):
+    """The shovel's messages are unroutable until the event is over."""
+
+    keeps_order = False
+    key = "late"
+
+    def connect(self):
+        super().connect()
+        self.scenario.is_under_way = lambda: self.scenario.deployment.lengths().get(
+            "shovel-parked.mover")
+
+    def after_event(self):
+        eventually(lambda: self.scenario.bind(self.scenario.last, self.key) is None, "it is bound")
+        self.scenario.deployment.await_agreement()
+        eventually(lambda: ctl(self.node, "restart_shovel", "mover") is None, "the shovel restarts")
+
+
+class FederatedQueue(FromFirst):
+    is_at_least_once = True
+    keeps_order = False
+
+    def connect(self):
+        self.set_parameter("federation-upstream", {"uri": HERE, "queue": "first"})
+        set_policy(self.node, self.scenario.last, {"federation-upstream": "mover"})
+
+
+MOVERS = {"none": Mover, "dead-letters": DeadLetters, "expiry": Expiry, "delays": Delays,
+          "retries": Retries, "results": Results, "move": Move, "redrive": Redrive,
+          "shovel": Shovel, "parking": Parking, "federated-exchange": FederatedExchange,
+          "federated-queue": FederatedQueue, "drain": Drain}
