@@ -2,6 +2,7 @@
 
 import http.client
 import json
+import logging
 import subprocess
 import time
 from pathlib import Path
@@ -20,6 +21,9 @@ PORT_KEYS = {"amqp": "listeners.tcp.default=127.0.0.1:", "http": "management.tcp
              "mqtt": "mqtt.listeners.tcp.1=127.0.0.1:", "stomp": "stomp.listeners.tcp.1=127.0.0.1:",
              "sqs": "sqs.tcp.port="}
 SETTINGS = ["management.tcp.ip=127.0.0.1", "sqs.tcp.ip=127.0.0.1", "journal.size=8MB"]
+
+# py-amqp warns of each delivery that crosses the close of its channel.
+logging.getLogger("amqp").setLevel(logging.ERROR)
 
 
 class Refused(Exception):

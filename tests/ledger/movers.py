@@ -56,6 +56,8 @@ class Mover:
     keeps_order = True
     # A failure can repeat a message even on a single node.
     is_at_least_once = False
+    # The test interrupts it, whatever the event is.
+    is_restarted = False
 
     def __init__(self, scenario):
         self.scenario = scenario
@@ -196,6 +198,7 @@ class Parking(Shovel):
     """The shovel's messages are unroutable until the event is over."""
 
     keeps_order = False
+    is_restarted = True
     key = "late"
 
     def connect(self):

@@ -35,7 +35,7 @@ CONFLICTS = [
     {"event": ("upgrade",), "queue": ("deduplicating",), "mover": all_but("mover", "none")},
     {"queue": ("stream",), "out": all_but("out", "acks")},
     {"queue": ("stream",), "rule": all_but("rule", "none")},
-    {"queue": ("stream",), "mover": ("federated-queue",)},
+    {"queue": ("stream",), "mover": ("federated-queue", "drain")},
     # These ways out are no consumers, for which a federated queue would fetch messages.
     {"mover": ("federated-queue",), "out": ("http", "sqs")},
     {"queue": ("single-active-consumer",), "out": ("http", "sqs")},

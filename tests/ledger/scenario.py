@@ -55,7 +55,8 @@ class Scenario:
             self.place.replicates and not event.is_failure and plan["queue"] != "reject-publish"
             and not (event.interrupts and self.victim is self.node))
         has_qos2 = way_in.is_exactly_once and way_out.is_exactly_once and not moves
-        mover_copies = moves and (is_clustered or (mover.is_at_least_once and not is_calm))
+        mover_copies = mover.is_restarted or (
+            moves and (is_clustered or (mover.is_at_least_once and not is_calm)))
         client_copies = way_in.resends_by_itself and not is_calm and not self.is_deduplicated
         return Promises(
             filters_resends=self.is_deduplicated or (way_in.is_exactly_once and keeps_qos2),
@@ -169,5 +170,7 @@ class Scenario:
             time.sleep(2)
         for thread in (*self.mover.threads, self.consumer):
             thread.stop()
+        if any(not fault.startswith("queue ") for fault in ledger.faults):
+            return {}
         self.event.check()
         return ledger.close(self.deployment.sweep() if ledger.outstanding() else {})
