@@ -116,6 +116,9 @@ class Sample(unittest.TestCase):
     def test_qos_2_through_the_stop_of_a_leader(self):
         self.play(1, "in=mqtt-qos2 out=mqtt-qos2 place=replicated event=stop")
 
+    def test_a_worker_s_transactions_while_the_node_of_its_results_is_down(self):
+        self.play(2, "place=remote mover=results event=stop")
+
     def test_a_backup_of_expiring_messages(self):
         self.play(3, "out=transactions place=two-shards mover=expiry event=backup")
 

@@ -12,6 +12,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 
 namespace lvt::broker {
 
@@ -59,6 +60,19 @@ bool route_at_commit(
 
 bool commits_wholly(const ChannelState& channel) { return channel.session->traits.commits_wholly; }
 
+/// Returns the queue of a delivery, or an empty ID if the channel does not hold it.
+storage::QueueUid source_of(ChannelState& channel, ConsumerSlot slot, DeliveryIndex index) {
+    if (Consumer* const holder = channel.consumer(slot)) {
+        if (holder->queue) return holder->queue->uid;
+        if (const Unacked* const held = holder->unacked.find(index)) return held->queue;
+    }
+    const RemoteChannel* const remote = channel.remote.get();
+    if (!remote) return {};
+    if (slot != 0 && slot < remote->consumers.size()) return remote->consumers[slot].source;
+    const auto got = slot == 0 ? remote->gets.find(index) : remote->gets.end();
+    return got == remote->gets.end() ? storage::QueueUid() : got->second.queue;
+}
+
 /// Sums up what a transaction adds to one queue.
 struct Addition {
     std::uint64_t messages = 0;
@@ -97,9 +111,6 @@ private:
 }  // namespace
 
 Transactions::Forecast Transactions::forecast(ChannelState& channel) {
-    // This is the second half of commit_publishes_first(). A close does not wait for the answers.
-    const RemoteWaitPtr& answers = channel.transaction.answers;
-    if (answers && (answers->refused || answers->then)) return Forecast::refused;
     SessionState& session = *channel.session;
     Forecast result = Forecast::accepted;
     std::map<const Queue*, Addition> additions;
@@ -136,6 +147,35 @@ Transactions::Forecast Transactions::forecast(ChannelState& channel) {
     return result;
 }
 
+bool Transactions::may_fail_in_part(ChannelState& channel) {
+    // The queues of one shard commit together, and so do the unreplicated queues of one node.
+    using Log = std::pair<bool, cluster::NodeId>;
+    std::set<Log> logs;
+    bool misses_node = false;
+    Route route;
+    for (const TransactedPublish& transacted : channel.transaction.publishes) {
+        (void)route_at_commit(core_, *channel.session->vhost, transacted, route);
+        for (const Queue* const queue : route.queues)
+            if (queue->persistent) logs.emplace(queue->entry.replicated, queue->entry.home);
+        for (const QueueEntry* const queue : route.elsewhere) {
+            if (!queue->persistent) continue;
+            logs.emplace(queue->replicated, queue->home);
+            misses_node |= !queue->replicated && !peers_.reachable_home(*queue);
+        }
+    }
+    if (logs.empty()) return false;
+    for (const Settle& settle : channel.transaction.settles) {
+        // Only the deliveries of basic.get, which have slot 0, can come from several queues.
+        const DeliveryIndex end = settle.first + (settle.slot == 0 ? settle.count : 1);
+        for (DeliveryIndex index = settle.first; index < end; ++index) {
+            const storage::QueueUid uid = source_of(channel, settle.slot, index);
+            if (const QueueEntry* const queue = core_.topology.find_entry(uid))
+                logs.emplace(queue->replicated, queue->home);
+        }
+    }
+    return misses_node || logs.size() > 1;
+}
+
 void Transactions::refuse(ChannelState& channel) {
     if (!commits_wholly(channel)) return sessions_.fail_transaction(channel);
     // A failure of the channel would count against the delivery limit of all that it has prefetched.
@@ -150,11 +190,14 @@ void Transactions::commit_publishes_first(ChannelState& channel) {
     const Transaction done = finish(channel);
     if (done.refused || done.answers->refused) return refuse(channel);
     channel.transaction.settles = std::move(settles);
-    if (done.answers->awaited == 0) return commit(channel);
+    const bool is_answered = done.answers->awaited == 0;
+    if (is_answered && core_.commits.durable(channel.last_ticket)) return commit(channel);
     channel.transaction.answers = done.answers;
     core_.commits.request();
     sessions_.park(channel, perform_again(channel, amqp::TxCommit{}), ParkReason::queue);
-    done.answers->then = Waiter{channel.last_ticket, key_of(channel), Waiter::HeldReply{nullptr}};
+    Waiter resume{channel.last_ticket, key_of(channel), Waiter::HeldReply{nullptr}};
+    if (is_answered) return core_.wait(std::move(resume));
+    done.answers->then = std::move(resume);
 }
 
 void Transactions::commit(ChannelState& channel) {
@@ -166,10 +209,15 @@ void Transactions::commit(ChannelState& channel) {
     }
     if (core_.clustered() && !transaction.answers)
         transaction.answers = std::make_shared<RemoteWait>();
-    if (!transaction.under_way && commits_wholly(channel) && channel.session->vhost) {
-        const Forecast outcome = forecast(channel);
+    if (!transaction.under_way && channel.session->vhost) {
+        // This is the second half of commit_publishes_first(). A close does not wait for answers.
+        const RemoteWaitPtr& answers = transaction.answers;
+        const bool has_acks = !transaction.settles.empty();
+        if (has_acks && answers && (answers->refused || answers->then)) return refuse(channel);
+        const Forecast outcome = commits_wholly(channel) ? forecast(channel) : Forecast::accepted;
         if (outcome == Forecast::refused) return refuse(channel);
-        if (outcome == Forecast::decided_elsewhere && !transaction.settles.empty())
+        if (has_acks && core_.clustered() &&
+            (outcome == Forecast::decided_elsewhere || may_fail_in_part(channel)))
             return commit_publishes_first(channel);
     }
     const bool in_turns =

@@ -1,5 +1,6 @@
 // Transactions: tx.commit. It applies a channel's buffered publishes and acks atomically: they
-// reach the journal in one commit, and each other node in one batch.
+// reach the journal in one commit, and each other node in one batch. If its queues cannot commit
+// together, the acks wait until the publishes are durable.
 //
 // A large transaction takes several turns. No commit is built during these turns, and the batches
 // for the nodes that it publishes to stay open.
@@ -45,6 +46,8 @@ private:
     /// Returns what the queues would do with the publishes. It returns a message to its client if
     /// that is the reason for a refusal.
     Forecast forecast(ChannelState& channel);
+    /// Returns true if a node's failure could lose a publish, and yet leave the acks applied.
+    bool may_fail_in_part(ChannelState& channel);
     /// Answers a commit of which a queue has refused a message.
     void refuse(ChannelState& channel);
     /// Commits the publishes, and runs tx.commit again for the acks when all are accepted.
