@@ -55,8 +55,9 @@ def play(plan, seed, quiet_s=QUIET_S):
 
 
 def summary_of(faults):
-    shown = faults if len(faults) <= 7 else [*faults[:3], f"... {len(faults) - 7} more", *faults[-4:]]
-    return "".join(f"    {fault}\n" for fault in shown)
+    if len(faults) > 7:
+        faults = [*faults[:3], f"... {len(faults) - 7} more", *faults[-4:]]
+    return "".join(f"    {fault}\n" for fault in faults)
 
 
 class Run:
