@@ -25,7 +25,7 @@ constexpr std::uint64_t kUnwatchedMax = 256 * 1024 * 1024;
 constexpr std::uint64_t kTrimFrom = 24 * 1024 * 1024;
 constexpr std::uint64_t kTrimWorth = 4 * 1024 * 1024;
 constexpr Milliseconds kTrimPauseMin{2'000};
-constexpr std::uint64_t kSparingLimitMin = 64 * 1024 * 1024;
+constexpr std::uint64_t kSparingLimitMin = 24 * 1024 * 1024;
 constexpr Milliseconds kTrimPauseMax{60'000};
 /// An embedded node is charged this much for its threads and buffers.
 constexpr std::uint64_t kIdleNodeBytes = std::uint64_t{2} << 20;

@@ -1,5 +1,7 @@
 #include "broker/core/queue/consumer_round.h"
 
+#include "broker/core/queue/queue.h"
+
 #include <algorithm>
 
 namespace lvt::broker {
@@ -88,11 +90,22 @@ void ConsumerRound::unpark(Consumer& consumer) {
 
 namespace {
 
+/// Returns true if the queue's messages are large, and one more would take all consumers far beyond
+/// their limit. A pool of workers would otherwise raise the alarm with a single job each.
+bool would_overrun(const Consumer& consumer) {
+    constexpr std::uint64_t kLargeBytes = std::uint64_t{256} * 1024;
+    if (!consumer.queue || consumer.queue->order.ready() == 0) return false;
+    const QueueOrder& order = consumer.queue->order;
+    const std::uint64_t average = order.ready_body_bytes() / order.ready();
+    const Credit& all = *consumer.all_unacked;
+    return average >= kLargeBytes && all.used + average > all.limit + all.limit / 4;
+}
+
 /// Returns true if the consumer must wait while all consumers together hold too much. With large
 /// messages, kUnackedFree of them would raise the memory alarm, and block the consumer's results.
 bool has_its_share(const Consumer& consumer) {
     constexpr std::uint64_t kShares = 8;
-    if (consumer.unacked.count() >= kUnackedFree) return true;
+    if (consumer.unacked.count() >= kUnackedFree || would_overrun(consumer)) return true;
     std::uint64_t bytes = 0;
     consumer.unacked.for_each([&bytes](const Unacked& one) {
         if (one.entry.message) bytes += one.entry.message->body().size();
