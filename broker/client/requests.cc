@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 namespace lvt::api {
 
 namespace {
@@ -212,6 +214,7 @@ private:
         for (const Outgoing& message : commit_.messages)
             if (const auto valid = engine().transport().check(message); !valid)
                 return fail(valid.error());
+        if (!commit_.deliveries.empty() && !knows_exchanges()) return;
         Result<std::shared_ptr<Source>> found = find_source();
         if (!found) return fail(found.error());
         const std::shared_ptr<Source> source = *found;
@@ -230,9 +233,31 @@ private:
             }
             if (source->channel->is_open())
                 for (const auto& delivery : acked_) source->on_settled(*delivery);
+            else
+                engine().topology().forget_checked_exchanges();
             finish(result ? result : explain(result.error()));
         };
         Source::commit(source, on_reply);
+    }
+
+    /// A missing exchange would close the deliveries' channel, which counts against the delivery
+    /// limit of all that it has prefetched. So this asks on another channel, and then calls send().
+    bool knows_exchanges() {
+        const auto unknown = std::ranges::find_if(commit_.messages, [this](const Outgoing& one) {
+            return !one.exchange.empty() && !engine().topology().is_checked(one.exchange);
+        });
+        if (unknown == commit_.messages.end()) return true;
+        const Result<ChannelPtr> channel = engine().borrow_channel();
+        if (!channel) return true;
+        const Bytes name = unknown->exchange;
+        const amqp::ExchangeDeclare check{.exchange = name, .passive = true};
+        call(**channel, check, [this, name, channel = *channel](const auto& reply) {
+            engine().give_back(channel);
+            if (!reply && reply.error().code == ErrorCode::not_found) return fail(reply.error());
+            if (engine().is_ready()) engine().topology().note_checked(name);
+            advance();
+        });
+        return false;
     }
 
     /// Keeps a commit that may have taken effect from looking like one that was refused.

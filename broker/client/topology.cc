@@ -106,6 +106,11 @@ void Topology::set_stream(const Bytes& queue, bool is_stream) {
     streams_[queue] = is_stream;
 }
 
+void Topology::note_checked(const Bytes& exchange) {
+    if (checked_exchanges_.size() >= kKnownTypesMax) checked_exchanges_.clear();
+    checked_exchanges_.insert(exchange);
+}
+
 const amqp::QueueDeclare* Topology::find_queue(const Bytes& name) const {
     const auto found = entries_.find(key_of(Kind::queue, name));
     return found == entries_.end() ? nullptr : std::get_if<amqp::QueueDeclare>(&found->second);
@@ -128,6 +133,7 @@ void Topology::remember(const Entries& entries, Milliseconds now) {
 }
 
 Topology::Entries Topology::forget_exchange(const Bytes& name) {
+    checked_exchanges_.erase(name);
     Entries forgotten;
     forgotten.insert(entries_.extract(key_of(Kind::exchange, name)));
     std::vector<Key> bindings;

@@ -5,6 +5,7 @@
 #include "protocol/base/clock.h"
 
 #include <map>
+#include <set>
 #include <optional>
 #include <tuple>
 #include <vector>
@@ -45,6 +46,11 @@ public:
     std::optional<bool> is_stream(const Bytes& queue) const;
     void set_stream(const Bytes& queue, bool is_stream);
 
+    /// These remember the exchanges that a commit has found to exist.
+    bool is_checked(const Bytes& exchange) const { return checked_exchanges_.contains(exchange); }
+    void note_checked(const Bytes& exchange);
+    void forget_checked_exchanges() { checked_exchanges_.clear(); }
+
 private:
     const amqp::QueueDeclare* find_queue(const Bytes& name) const;
     /// These two return what they have forgotten.
@@ -55,6 +61,7 @@ private:
     Entries entries_;
     std::map<Bytes, std::size_t> consumers_;
     std::map<Bytes, bool> streams_;
+    std::set<Bytes> checked_exchanges_;
     /// A queue with x-expires is deleted at this time, unless it has a consumer.
     std::map<Bytes, Milliseconds> expiries_;
 };

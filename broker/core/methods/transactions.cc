@@ -111,6 +111,13 @@ private:
 }  // namespace
 
 Transactions::Forecast Transactions::forecast(ChannelState& channel) {
+    // After a consumer timeout, another worker may have the job.
+    for (const Settle& settle : channel.transaction.settles) {
+        Consumer* const holder = channel.consumer(settle.slot);
+        if (holder && holder->queue && !holder->cursor && !holder->unacked.find(settle.first) &&
+            !channel.transaction.publishes.empty())
+            return Forecast::refused;
+    }
     SessionState& session = *channel.session;
     Forecast result = Forecast::accepted;
     std::map<const Queue*, Addition> additions;
@@ -148,6 +155,9 @@ Transactions::Forecast Transactions::forecast(ChannelState& channel) {
 }
 
 bool Transactions::may_fail_in_part(ChannelState& channel) {
+    // A leader of version 0.4.0 accepts a successor only after the ack of its predecessor.
+    if (!core_.topology.supports(FeatureLevel::v0_5) && !ids_ending_with_commit(channel).empty())
+        return false;
     // The queues of one shard commit together, and so do the unreplicated queues of one node.
     using Log = std::pair<bool, cluster::NodeId>;
     std::set<Log> logs;

@@ -43,6 +43,38 @@ TEST(Commits, ApplyNothingIfAQueueIsFull) {
     EXPECT_EQ(client.queue_info("small").value().messages, 1u);
 }
 
+TEST(Commits, ApplyNothingIfTheJobHasTimedOut) {
+    Site site(Place::in_process_with_lanes);
+    Collector<Delivery> jobs;
+    Client client = site.connect();
+    client.declare_queue("jobs", {.arguments = {{"x-consumer-timeout", 10}}}).value();
+    client.declare_queue("results").value();
+    const Consumer worker = client.consume("jobs", {.transactional = true}, jobs.sink()).value();
+    client.publish({"", "jobs"}).value();
+    Delivery overdue = jobs.take();
+    EXPECT_TRUE(jobs.take().redelivered());
+    EXPECT_EQ(code_of(move_job(client, std::move(overdue), {"results"})), ErrorCode::nacked);
+    EXPECT_EQ(client.queue_info("results").value().messages, 0u);
+}
+
+TEST(Commits, KeepTheOtherDeliveriesIfAnExchangeIsMissing) {
+    for (const Place place : {Place::in_process_with_lanes, Place::network}) {
+        Site site(place);
+        Collector<Delivery> jobs;
+        Client client = site.connect();
+        client.declare_queue("jobs").value();
+        const Consumer worker =
+            client.consume("jobs", {.transactional = true}, jobs.sink()).value();
+        for (const char* const body : {"bad", "good"}) client.publish({"", "jobs", body}).value();
+        Transaction bad = client.transaction();
+        bad.publish({"missing", "key"});
+        bad.ack(jobs.take());
+        Delivery good = jobs.take();
+        EXPECT_EQ(code_of(bad.commit()), ErrorCode::not_found);
+        EXPECT_TRUE(move_job(client, std::move(good), {"jobs"}));
+    }
+}
+
 TEST(Commits, ApplyWhollyIfAConsumerTakesOnlyAPart) {
     Site site(Place::in_process_with_lanes);
     Collector<Delivery> results;
