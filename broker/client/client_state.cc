@@ -375,6 +375,8 @@ Result<void> ClientState::close(std::optional<Milliseconds> limit) {
         consumers = consumers_;
     }
     for (const auto& consumer : consumers) consumer->stop();
+    // The ack of a running handler must not fetch a job that no handler will get.
+    for (const auto& consumer : consumers) consumer->unsubscribe();
     if (Result<void> allowed = check_may_wait(); !allowed) return allowed;
     bool has_late_handler = false;
     for (const auto& consumer : consumers) {

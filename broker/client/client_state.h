@@ -18,6 +18,8 @@ public:
     virtual ~Stoppable() = default;
     /// The handler is not called again.
     virtual void stop() = 0;
+    /// Requires stop(). Asks the broker to end the consumer, and does not wait for its reply.
+    virtual void unsubscribe() = 0;
     /// Requires stop(). Waits for a running handler, unless a handler or callback calls it.
     virtual void finish() = 0;
     /// Requires stop(). Waits like finish(), but returns false if the handler outlasts `limit`.
@@ -38,6 +40,8 @@ public:
     /// may run there.
     Result<void> check_may_wait() const;
 
+    /// Runs the task on the loop's thread, even if the engine ends first. It fails if that has ended.
+    Result<void> post(std::function<void()> task);
     /// Runs `start` on the loop's thread, and waits until it has called its argument.
     template <class T>
     Result<T> await(std::function<void(Engine&, std::function<void(Result<T>)>)> start) {
@@ -94,8 +98,6 @@ private:
     };
     using Work = std::variant<std::function<void()>, Publication, Settlement>;
 
-    /// Fails if the engine has ended. Otherwise the work is done, even if the engine ends first.
-    Result<void> post(std::function<void()> task);
     /// Requires mutex_, and that the engine has not ended.
     template <class Item>
     void enqueue(Item&& work);

@@ -35,6 +35,14 @@ void ConsumerState::stop() {
     is_stopped_ = true;
 }
 
+void ConsumerState::unsubscribe() {
+    static_cast<void>(client_->post([weak = weak_from_this()] {
+        const auto self = weak.lock();
+        if (const auto subscription = self ? self->subscription_.lock() : nullptr)
+            subscription->cancel([](const Result<void>&) {});
+    }));
+}
+
 void ConsumerState::finish() {
     const bool may_wait = !client_->is_in_handler() && client_->check_may_wait();
     {

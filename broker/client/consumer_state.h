@@ -19,6 +19,7 @@ public:
     void cancel();
 
     void stop() override;
+    void unsubscribe() override;
     void finish() override;
     bool wait_for_handler(Milliseconds limit) override;
     void push(Deliveries deliveries) override;

@@ -7,6 +7,7 @@
 #include <atomic>
 #include <deque>
 #include <future>
+#include <thread>
 
 namespace leveret::test {
 namespace {
@@ -255,6 +256,32 @@ TEST(Peek, ShowsEveryMessageOfAPriorityQueueOnDisk) {
     const std::vector<Message> seen = broker.peek("jobs", kCount + 1).value();
     ASSERT_EQ(seen.size(), kCount);
     for (std::size_t i = 0; i < kCount; ++i) ASSERT_EQ(std::stoul(seen[i].body), i);
+}
+
+TEST(Close, FetchesNoJobWithTheAckOfARunningHandler) {
+    Site site(Place::network);
+    Collector<int> started;
+    Collector<int> released;
+    Client client = site.connect();
+    Client other = site.connect();
+    client.declare_queue("jobs").value();
+    for (const char* const body : {"first", "second"}) client.publish({"", "jobs", body}).value();
+    const auto work = [&](Delivery job) {
+        started.add(1);
+        released.take();
+        job.ack();
+    };
+    const Consumer worker = client.consume("jobs", {.prefetch = 1}, work).value();
+    started.take();
+    auto closed = std::async(std::launch::async, [&client] { return client.close(); });
+    const auto give_up = std::chrono::steady_clock::now() + kPatience;
+    while (other.queue_info("jobs").value().consumers > 0 &&
+           std::chrono::steady_clock::now() < give_up)
+        std::this_thread::sleep_for(1ms);
+    released.add(1);
+    EXPECT_TRUE(closed.get());
+    const std::optional<Delivery> second = other.get("jobs", kPatience).value();
+    EXPECT_TRUE(second && second->body() == "second" && !second->redelivered());
 }
 
 TEST(Close, WithALimitLeavesALateHandlerAndRequeuesItsJob) {
