@@ -133,6 +133,7 @@ private:
     Phase phase_ = Phase::waiting;
     std::optional<Error> ending_;
     std::vector<std::shared_ptr<Job>> jobs_;
+    std::ptrdiff_t turns_ = 0;
 
     std::unique_ptr<Transport> transport_;
     std::map<std::uint16_t, ChannelPtr> channels_;

@@ -172,7 +172,18 @@ void Publisher::advance() {
         for (const auto& [exchange, route] : routes_) expire(*route);
     }
     if (earliest_ != Milliseconds::max()) engine_.wake_at(earliest_);
-    for (const auto& [exchange, route] : routes_) send(route);
+    // The routes share the connection's room, one message at a time.
+    for (bool has_sent = true; std::exchange(has_sent, false);) {
+        auto at = routes_.upper_bound(last_served_);
+        for (std::size_t left = routes_.size(); left > 0; --left, ++at) {
+            if (at == routes_.end()) at = routes_.begin();
+            auto& waiting = at->second->waiting;
+            if (waiting.empty() || !try_send(at->second, waiting.front())) continue;
+            waiting.pop_front();
+            last_served_ = at->first;
+            has_sent = true;
+        }
+    }
 }
 
 void Publisher::expire(Route& route) {

@@ -75,6 +75,8 @@ private:
     Engine& engine_;
     const std::function<void(std::size_t)> on_finished_;
     std::map<Bytes, RoutePtr> routes_;
+    /// This is the exchange of the last message that had to wait.
+    Bytes last_served_;
     std::vector<Flush> flushes_;
     std::uint64_t last_id_ = 0;
     std::size_t unfinished_ = 0;
