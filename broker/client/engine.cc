@@ -164,7 +164,8 @@ void Engine::advance_jobs() {
     // A job may remove itself, but no other.
     std::vector jobs = jobs_;
     // The first job can use up the connection's room, so they take turns at being the first.
-    if (!jobs.empty()) std::ranges::rotate(jobs, std::next(jobs.begin(), turns_++ % std::ssize(jobs)));
+    if (!jobs.empty())
+        std::ranges::rotate(jobs, std::next(jobs.begin(), turns_++ % std::ssize(jobs)));
     for (const auto& job : jobs) job->advance();
 }
 

@@ -5,8 +5,8 @@
 #include "protocol/base/clock.h"
 
 #include <map>
-#include <set>
 #include <optional>
+#include <set>
 #include <tuple>
 #include <vector>
 
