@@ -247,7 +247,7 @@ private:
             return !one.exchange.empty() && !engine().topology().is_checked(one.exchange);
         });
         if (unknown == commit_.messages.end()) return true;
-        const Result<ChannelPtr> channel = engine().borrow_channel();
+        Result<ChannelPtr> channel = engine().borrow_channel();
         if (!channel) return true;
         const Bytes name = unknown->exchange;
         const amqp::ExchangeDeclare check{.exchange = name, .passive = true};
