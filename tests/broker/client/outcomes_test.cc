@@ -7,7 +7,6 @@
 #include <atomic>
 #include <deque>
 #include <future>
-#include <thread>
 
 namespace leveret::test {
 namespace {
@@ -277,7 +276,7 @@ TEST(Close, FetchesNoJobWithTheAckOfARunningHandler) {
     const auto give_up = std::chrono::steady_clock::now() + kPatience;
     while (other.queue_info("jobs").value().consumers > 0 &&
            std::chrono::steady_clock::now() < give_up)
-        std::this_thread::sleep_for(1ms);
+        continue;
     released.add(1);
     EXPECT_TRUE(closed.get());
     const std::optional<Delivery> second = other.get("jobs", kPatience).value();
