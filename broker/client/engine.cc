@@ -165,7 +165,7 @@ void Engine::advance_jobs() {
     std::vector jobs = jobs_;
     // The first job can use up the connection's room, so they take turns at being the first.
     if (!jobs.empty())
-        std::ranges::rotate(jobs, std::next(jobs.begin(), turns_++ % std::ssize(jobs)));
+        std::rotate(jobs.begin(), jobs.begin() + turns_++ % std::ssize(jobs), jobs.end());
     for (const auto& job : jobs) job->advance();
 }
 

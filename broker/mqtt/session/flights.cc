@@ -21,7 +21,8 @@ void sort_by_age(std::vector<StoredDelivery>& deliveries) {
     const auto before_gap = std::ranges::adjacent_find(
         deliveries,
         [](const auto& low, const auto& high) { return high.id - low.id > UINT16_MAX / 2; });
-    if (before_gap != deliveries.end()) std::ranges::rotate(deliveries, std::next(before_gap));
+    if (before_gap != deliveries.end())
+        std::rotate(deliveries.begin(), std::next(before_gap), deliveries.end());
 }
 
 void Flights::restore(const std::vector<StoredDelivery>& deliveries) {
