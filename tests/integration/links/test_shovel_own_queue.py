@@ -213,7 +213,8 @@ class OwnQueueName(unittest.TestCase):
         define(old, central.uri)
         old.set("shovel", "s", {"src-uri": central.uri, "src-exchange": "amq.fanout",
                                 "dest-uri": "amqp://127.0.0.1:1", "dest-queue": "q"})
-        eventually(lambda: old.do("GET", "/shovels")[0]["state"] != "running")
+        # The earlier shovel goes on for a moment after the status has changed.
+        eventually(lambda: not central.do("GET", "/consumers"))
         broadcast(central, 3)
         opened = central.broker.log_text().count("opens vhost")
         old.do("DELETE", "/parameters/shovel/%2F/s")
