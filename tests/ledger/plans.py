@@ -33,6 +33,9 @@ CONFLICTS = [
     {"event": ("backup",), "mover": ("drain",)},
     # The last release drops moved messages whose IDs it knows.
     {"event": ("upgrade",), "queue": ("deduplicating",), "mover": all_but("mover", "none")},
+    # It also acknowledges a job whose result another node could not store.
+    {"event": ("upgrade",), "place": ("local", "remote", "two-shards"),
+     "mover": ("results", "redrive")},
     {"queue": ("stream",), "out": all_but("out", "acks")},
     {"queue": ("stream",), "rule": all_but("rule", "none")},
     {"queue": ("stream",), "mover": ("federated-queue", "drain")},
