@@ -21,7 +21,8 @@ TEST(Subscriptions, FindEachMatchingFilterOnce) {
         Subscriptions subscriptions;
         for (unsigned count = 0; count < seed; ++count) {
             Bytes filter = random_levels(random, {"a", "ab", "", "+", "$s"});
-            if (random() % 3 == 0) filter = random() % 8 == 0 ? "#" : filter + "/#";
+            if (random() % 3 == 0) filter += "/#";
+            if (random() % 24 == 0) filter = "#";
             subscriptions.put(filter, {{.qos = 1, .id = 1}, kQos1Slot});
         }
         for (int count = 0; count < 100; ++count) {
