@@ -236,19 +236,27 @@ void RepairProcess::rescue_delayed(OldMember& old) {
 
 void RepairProcess::take_over(OldMember& old, const std::vector<const QueueEntry*>& queues) {
     std::vector<MetadataCommand> commands;
+    std::vector<storage::QueueUid> uids;
     for (std::size_t i = 0; i < std::min(queues.size(), kTakenOverAtOnce); ++i) {
         PutQueue moved = definition_of(*queues[i]);
         moved.home = topology_.node();
-        log_.log(
-            LogLevel::info,
-            "cluster: queue '{}' in vhost '{}' is restored from {}",
-            moved.name,
-            moved.vhost,
-            old.directory.string());
         commands.emplace_back(std::move(moved));
+        uids.push_back(queues[i]->uid);
     }
     old.busy = true;
-    host_.propose(std::move(commands), [&old] { old.busy = false; });
+    host_.propose(std::move(commands), [this, &old, uids = std::move(uids)] {
+        old.busy = false;
+        for (const storage::QueueUid uid : uids) {
+            const QueueEntry* const queue = topology_.find_entry(uid);
+            if (!queue || queue->home != topology_.node()) continue;
+            log_.log(
+                LogLevel::info,
+                "cluster: queue '{}' in vhost '{}' is restored from {}",
+                queue->name,
+                queue->vhost->name(),
+                old.directory.string());
+        }
+    });
 }
 
 void RepairProcess::release_replicas(OldMember& old, const Members& members) {
