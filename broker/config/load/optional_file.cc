@@ -38,12 +38,10 @@ Result<void> check_owner_of_optional_file(const ConfigSources& sources) {
             "it has another owner than the main file. To have it read, name it in {}", kVariable)};
 }
 
-/// Returns true if the text names the backend, or a chain of backends, outside its comments.
-bool mentions_backend(std::string_view text, const std::string& backend) {
-    return std::ranges::any_of(split(text, '\n'), [&backend](std::string_view line) {
-        return !trimmed(line).starts_with('%') &&
-               (line.find("auth_backend_" + backend) != line.npos ||
-                line.find("auth_backends") != line.npos);
+/// Returns true if the text has an LDAP query for permissions outside its comments.
+bool has_ldap_rule(std::string_view text) {
+    return std::ranges::any_of(split(text, '\n'), [](std::string_view line) {
+        return line.substr(0, line.find('%')).find("_access_query") != line.npos;
     });
 }
 
@@ -79,13 +77,10 @@ bool has_only_regular_files(const ConfigSources& sources) {
 }  // namespace
 
 void note_lost_rules(const LeftOutFile& file, LoginConfig& logins) {
-    if (file.path.empty()) return;
+    // Only LDAP allows everything if its rules are missing.
+    if (file.path.empty() || !logins.ldap_grants_everything()) return;
     const Result<std::string> text = read_text_file(file.path, kConfBytesMax);
-    // Of an unreadable file nothing is known. Only LDAP allows everything if its rules are missing.
-    if (text.has_error() && logins.ldap_grants_everything()) logins.lost_rules["ldap"] = file.why;
-    if (text.has_error()) return;
-    for (const std::string backend : {"http", "ldap", "oauth2"})
-        if (mentions_backend(*text, backend)) logins.lost_rules[backend] = file.why;
+    if (text.has_value() && has_ldap_rule(*text)) logins.lost_rules["ldap"] = file.why;
 }
 
 void drop_unsafe_settings(

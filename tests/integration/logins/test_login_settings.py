@@ -75,10 +75,11 @@ class Settings(LoginCase):
             self.write(terms=terms)
             self.is_disabled("advanced.config is left out")
 
-    def test_a_broken_advanced_config_with_the_chain_lets_nobody_in(self):
+    def test_a_broken_advanced_config_with_only_the_chain_is_reported(self):
         self.write()
         (self.directory / "advanced.config").write_text("[{rabbit, [{auth_backends, [internal]},]")
-        self.is_disabled("advanced.config is left out")
+        self.is_reported("advanced.config is left out")
+        self.log_in("bob")
 
     def test_a_misspelt_key_for_tls_or_a_query_disables_the_backend(self):
         for key in ("use_startls", "ssl", "start_tls", "ssl_options.cacertfil"):
@@ -91,18 +92,17 @@ class Settings(LoginCase):
     def test_a_broken_advanced_config_without_rules_for_the_backend_leaves_it_on(self):
         self.write()
         (self.directory / "advanced.config").write_text(
-            "% rabbitmq_auth_backend_ldap has moved.\n[{rabbitmq_auth_backend_http, [")
+            "% vhost_access_query has moved.\n[{rabbitmq_auth_backend_ldap, [")
         self.is_reported("advanced.config is left out")
         self.log_in("bob")
 
-    def test_an_unreadable_advanced_config_disables_ldap_only_if_it_has_no_rules(self):
+    def test_an_unreadable_advanced_config_is_reported(self):
         # Root can read any file, but none that is too large.
         with (self.directory / "advanced.config").open("w") as file:
             file.truncate(1 << 30)
         self.write()
-        self.is_disabled("advanced.config is left out")
-        self.write(f'auth_ldap.queries.vhost_access = {{in_group, "cn=staff,{GROUPS}"}}')
         self.is_reported("advanced.config is left out")
+        self.assertIn(NO_QUERY, self.broker.log_text())
         self.log_in("bob")
 
     def test_ports_files_and_peers_in_advanced_config_do_not_stop_the_start(self):
