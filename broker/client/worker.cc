@@ -4,10 +4,6 @@
 
 namespace lvt::api {
 
-Worker::Worker(const char* name) : name_(name) {
-    ::pthread_sigmask(SIG_SETMASK, nullptr, &queue_->signal_mask);
-}
-
 Worker::~Worker() {
     end();
     if (thread_.joinable()) thread_.detach();
@@ -62,10 +58,13 @@ void Worker::run(Queue& queue) {
         }
         // An idle thread takes no signal, since the program may block some only later.
         sigset_t idle_mask;
-        ::pthread_sigmask(SIG_SETMASK, &queue.signal_mask, &idle_mask);
+        (void)queue.signals.refresh();
+        ::pthread_sigmask(SIG_SETMASK, &queue.signals.mask(), &idle_mask);
         for (auto& task : tasks) {
             std::exchange(task, nullptr)();
             ++queue.finished;
+            if (queue.signals.refresh())
+                ::pthread_sigmask(SIG_SETMASK, &queue.signals.mask(), nullptr);
         }
         ::pthread_sigmask(SIG_SETMASK, &idle_mask, nullptr);
     }

@@ -1,10 +1,11 @@
 // Worker: a thread that runs tasks in order. It stands in for the executor of a host that has none.
 #pragma once
 
+#include "broker/client/host_signals.h"
+
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
-#include <csignal>
 #include <functional>
 #include <memory>
 #include <mutex>
@@ -16,9 +17,9 @@ namespace lvt::api {
 /// Any thread may use it.
 class Worker {
 public:
-    /// The first task starts the thread, which gets this name. Tasks run with the signal mask that
-    /// the calling thread has now, so that the programs that they start inherit it.
-    explicit Worker(const char* name);
+    /// The first task starts the thread, which gets this name. Tasks run with the host's signal
+    /// mask, so that the programs that they start inherit it.
+    explicit Worker(const char* name) : name_(name) {}
     /// Lets the thread finish its tasks in the background.
     ~Worker();
     Worker(const Worker&) = delete;
@@ -39,7 +40,7 @@ private:
         std::mutex mutex;
         std::condition_variable changed;
         std::condition_variable batch_ended;
-        sigset_t signal_mask{};
+        HostSignals signals;
         std::atomic<std::uint64_t> finished = 0;
         std::uint64_t posted = 0;                  // guarded by mutex
         std::thread::id thread;                    // guarded by mutex

@@ -90,6 +90,28 @@ TEST(Handlers, HaveTheSignalMaskOfTheirHost) {
     EXPECT_EQ(sigismember(&mask, SIGTERM), 0);
 }
 
+TEST(Handlers, BlockASignalThatTheirHostBlocksLater) {
+    Site site(Place::in_process_with_lanes);
+    Collector<bool> blocks;
+    Client client = site.connect();
+    client.declare_queue("jobs").value();
+    const auto note_mask = [&blocks](Delivery job) {
+        sigset_t mask;
+        ::pthread_sigmask(SIG_SETMASK, nullptr, &mask);
+        blocks.add(sigismember(&mask, SIGUSR2) == 1);
+        job.ack();
+    };
+    const Consumer consumer = client.consume("jobs", {}, note_mask).value();
+    sigset_t blocked;
+    sigemptyset(&blocked);
+    sigaddset(&blocked, SIGUSR2);
+    sigset_t before;
+    ::pthread_sigmask(SIG_BLOCK, &blocked, &before);
+    client.publish({"", "jobs"}).value();
+    EXPECT_TRUE(blocks.take());
+    ::pthread_sigmask(SIG_SETMASK, &before, nullptr);
+}
+
 // The sanitizers cannot follow a thread that ends within a function.
 #if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
 TEST(Handlers, MayEndTheirThreadAsPythonDoesAtItsExit) {

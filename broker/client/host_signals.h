@@ -1,0 +1,28 @@
+// HostSignals follows the signals that the host program blocks.
+#pragma once
+
+#include <chrono>
+#include <csignal>
+
+namespace lvt::api {
+
+/// A thread that runs the program's handlers must block what the program blocks, and no more. It
+/// would otherwise take a signal that the program reads with signalfd, or pass a wrong mask to the
+/// programs that a handler starts.
+class HostSignals {
+public:
+    /// Begins with the mask of the calling thread.
+    HostSignals();
+
+    /// Adds what the main thread has blocked meanwhile. Returns true if mask() has changed.
+    bool refresh();
+    const sigset_t& mask() const { return mask_; }
+
+private:
+    /// These signals stay blocked.
+    sigset_t known_{};
+    sigset_t mask_{};
+    std::chrono::steady_clock::time_point next_reading_;
+};
+
+}  // namespace lvt::api
