@@ -271,6 +271,7 @@ TurnOutput& CoreState::end_turn(Time now) {
     if (may_go_on()) sessions_.resume_yielded();
     if (!core_.events.empty()) event_exchange_.publish();
     if (!core_.stopping) trim_caches(core_);
+    consumers_.large().resume_queues();
     do {
         dispatcher_.run_all();
         if (!transactions_.is_under_way() &&
@@ -320,6 +321,7 @@ std::optional<Milliseconds> CoreState::next_deadline() const {
     };
     consider(core_.commits.deadline());
     consider(consumers_.next_slow_start());
+    consider(consumers_.large().next_deadline());
     consider(queue_limits_.next_timer());
     consider(paging_.next_page_out());
     consider(flow_control_.next_deadline());

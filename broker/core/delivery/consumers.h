@@ -3,6 +3,7 @@
 #pragma once
 
 #include "broker/core/context/core_context.h"
+#include "broker/core/delivery/large_deliveries.h"
 
 #include <deque>
 #include <unordered_map>
@@ -24,6 +25,13 @@ public:
     /// for its client on another node.
     void forget_unacked(Consumer& consumer);
 
+    /// Returns the consumer for the queue's next message, or null if none may have one.
+    Consumer* next(Queue& queue) {
+        return core_.all_unacked.available() ? queue.consumers.next() : large_.next(queue);
+    }
+    LargeDeliveries& large() { return large_; }
+    const LargeDeliveries& large() const { return large_; }
+
     /// Returns credit and resumes the consumers that were parked on it, longest waiting first.
     void release(Credit& credit, std::uint64_t amount);
     /// Starts the timer that checks whether a consumer with a full slow start window acks in bulk.
@@ -38,6 +46,7 @@ public:
 
 private:
     CoreContext& core_;
+    LargeDeliveries large_{core_};
     std::uint64_t last_id_ = 0;
     std::unordered_map<std::uint64_t, Consumer*> consumers_;
     std::deque<std::pair<Milliseconds, std::uint64_t>> slow_starts_;  // (deadline, consumer id)

@@ -90,7 +90,7 @@ void Dispatcher::open(Queue& queue) {
         // Redeliveries free memory or leave it as it is, so only new messages wait.
         if (has_too_many_retries(queue) && !queue.order.first().delivered) [[unlikely]]
             break;
-        Consumer* const consumer = queue.consumers.next();
+        Consumer* const consumer = consumers_.next(queue);
         if (!consumer) break;
         deliver(queue, *consumer);
         if (deliveries_ >= deliveries_end_) [[unlikely]] {

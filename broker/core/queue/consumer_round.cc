@@ -86,35 +86,6 @@ void ConsumerRound::unpark(Consumer& consumer) {
     on.parked.push_back(&consumer);
 }
 
-namespace {
-
-/// Returns true if a queue's consumers hold large messages, and one more would take all consumers
-/// far beyond their limit. A pool of workers would otherwise raise the alarm with a single job each.
-bool would_overrun(const std::list<Consumer*>& consumers, const Credit& all) {
-    constexpr std::uint64_t kLargeBytes = std::uint64_t{256} * 1024;
-    for (const Consumer* const consumer : consumers) {
-        const Unacked* const held = consumer->unacked.oldest();
-        if (!held) continue;
-        const std::uint64_t bytes = held->entry.message ? held->entry.message->body().size() : 0;
-        return bytes >= kLargeBytes && all.used + bytes > all.limit + all.limit / 4;
-    }
-    return false;
-}
-
-/// Returns true if the consumer must wait while all consumers together hold too much. With large
-/// messages, kUnackedFree of them would raise the memory alarm, and block the consumer's results.
-bool has_its_share(const Consumer& consumer) {
-    constexpr std::uint64_t kShares = 8;
-    if (consumer.unacked.count() >= kUnackedFree) return true;
-    std::uint64_t bytes = 0;
-    consumer.unacked.for_each([&bytes](const Unacked& one) {
-        if (one.entry.message) bytes += one.entry.message->body().size();
-    });
-    return bytes > consumer.all_unacked->limit / kShares;
-}
-
-}  // namespace
-
 bool ConsumerRound::eligible(Consumer& consumer) {
     if (!consumer.no_ack) {
         Credit& own = consumer.prefetch;
@@ -131,8 +102,7 @@ bool ConsumerRound::eligible(Consumer& consumer) {
         }
     }
     if (!consumer.no_ack && !consumer.all_unacked->available() &&
-        (has_its_share(consumer) || would_overrun(consumers_, *consumer.all_unacked)))
-        [[unlikely]] {
+        consumer.unacked.count() >= kUnackedFree) [[unlikely]] {
         park(consumer, *consumer.all_unacked);
         return false;
     }
