@@ -14,7 +14,7 @@ namespace lvt::api {
 namespace {
 
 /// A reading takes some 20 microseconds.
-constexpr std::chrono::milliseconds kReadingInterval{5};
+constexpr Milliseconds kReadingInterval{5};
 constexpr int kSignalsMax = 64;
 
 /// No system call returns the mask of another thread. Bit 0 stands for signal 1.
@@ -43,7 +43,7 @@ HostSignals::HostSignals() {
 }
 
 bool HostSignals::refresh() {
-    const auto now = std::chrono::steady_clock::now();
+    const Milliseconds now = SystemClock().now().monotonic;
     if (now < next_reading_) return false;
     next_reading_ = now + kReadingInterval;
     const std::uint64_t bits = blocked_by_main_thread();

@@ -1,7 +1,8 @@
 // HostSignals follows the signals that the host program blocks.
 #pragma once
 
-#include <chrono>
+#include "protocol/base/clock.h"
+
 #include <csignal>
 
 namespace lvt::api {
@@ -22,7 +23,7 @@ private:
     /// These signals stay blocked.
     sigset_t known_{};
     sigset_t mask_{};
-    std::chrono::steady_clock::time_point next_reading_;
+    Milliseconds next_reading_{0};
 };
 
 }  // namespace lvt::api
