@@ -45,6 +45,7 @@ leveret_library(leveret_core CORE_HEADERS
         delivery/large_deliveries.cc
         delivery/leases.cc
         delivery/message_ids.cc
+        delivery/resent_publishes.cc
         delivery/paging.cc
         delivery/queue_limits.cc
         delivery/requeue.cc
@@ -92,6 +93,7 @@ leveret_library(leveret_core CORE_HEADERS
         remote/remote_mover.cc
         remote/remote_publishes.cc
         remote/remote_queues.cc
+        remote/silent_nodes.cc
         replication/committed_entries.cc
         replication/shard_leadership.cc
         replication/shard_replica.cc

@@ -195,6 +195,8 @@ void CoreState::on_stream_ended(RemoteNode& peer) {
     leaders_.lose(peer);
     forwarded_sessions_.end_guests(peer);
     answers_.lose_stubs(peer);
+    if (auto deletions = silent_nodes_.on_stream_ended(peer); !deletions.empty())
+        (void)changes_.propose(ChangeDefinitions{std::move(deletions), {}}, Proposal::Nothing{});
     confirms_.lose_publishes(peer);
     flow_control_.refresh();
 }
@@ -252,6 +254,7 @@ void CoreState::on_timer(Time now) {
     if (sampler_.next() && *sampler_.next() <= now.monotonic) take_samples();
     if (!core_.clustered()) return;
     confirms_.on_timer();
+    if (silent_nodes_.on_timer()) (void)changes_.propose(ChangeDefinitions{}, Proposal::Nothing{});
     replication_.on_timer();
     changes_.extend_log(shards_.missing_definitions());
     if (shards_.any()) settle_up_to(shards_.agreed());
@@ -330,6 +333,7 @@ std::optional<Milliseconds> CoreState::next_deadline() const {
     if (core_.clustered()) {
         consider(changes_.next_deadline());
         consider(confirms_.next_deadline());
+        consider(silent_nodes_.next_deadline());
         consider(replication_.next_deadline());
     }
     return deadline;

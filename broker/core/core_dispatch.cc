@@ -59,8 +59,6 @@ void CoreState::dispatch_to_channel(ChannelState& channel, Command& command) {
         basic_.perform(channel, command);
     else if constexpr (std::is_same_v<Command, Settle>)
         acks_.perform(channel, command);
-    else if constexpr (std::is_same_v<Command, Lease>)
-        lease(core_, channel, key_of(channel), command);
     else if constexpr (std::is_same_v<Command, Pick>)
         picker_.perform(channel, command);
     else if constexpr (std::is_same_v<Command, PublishOnce>)
@@ -71,6 +69,16 @@ void CoreState::dispatch_to_channel(ChannelState& channel, Command& command) {
         takeover_.attach(channel, command);
     else
         perform(channel, command);
+}
+
+[[gnu::noinline]] void CoreState::perform(ChannelState& channel, Lease& command) {
+    // An MQTT session also waits for the acks that it has sent to other nodes.
+    const auto wait =
+        channel.session->traits.stores_state ? std::make_shared<RemoteWait>() : nullptr;
+    if (wait) ack_barriers_.ask(channel, wait);
+    if (!wait || wait->awaited == 0) return lease(core_, channel, key_of(channel), command);
+    wait->then = Waiter{
+        channel.last_ticket, key_of(channel), Waiter::ConfirmRun{command.number, command.number}};
 }
 
 [[gnu::noinline]] void CoreState::publish_once(ChannelState& channel, PublishOnce& command) {

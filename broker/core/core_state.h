@@ -43,6 +43,7 @@
 #include "broker/core/remote/remote_mover.h"
 #include "broker/core/remote/remote_publishes.h"
 #include "broker/core/remote/remote_queues.h"
+#include "broker/core/remote/silent_nodes.h"
 #include "broker/core/replication/late_acks.h"
 #include "broker/core/stream/streams.h"
 
@@ -205,6 +206,7 @@ private:
     void dispatch_to_channel(ChannelState& channel, Command& command);
     void perform(ChannelState& channel, Publish& command);
     void perform(ChannelState& channel, Perform& command);
+    void perform(ChannelState& channel, Lease& command);
     void publish_once(ChannelState& channel, PublishOnce& command);
     /// `last`: of many commands in one batch.
     void pace(LaneIndex lane, const LaneCommand& last);
@@ -266,8 +268,17 @@ private:
     RemoteMover mover_{core_, peers_, dead_letters_, forwarded_publishes_};
     PublishConfirms confirms_{core_, sessions_, flow_control_, mover_, *this};
     PublishRetries retries_{core_, sessions_, peers_, shards_, forwarded_publishes_, confirms_};
+    SilentNodes silent_nodes_{core_, confirms_};
     RemotePublishes remote_publishes_{
-        core_, sessions_, peers_, flow_control_, enqueuer_, dead_letters_, retries_, confirms_};
+        core_,
+        sessions_,
+        peers_,
+        flow_control_,
+        enqueuer_,
+        dead_letters_,
+        retries_,
+        confirms_,
+        silent_nodes_};
     LeaderWait leader_wait_{core_, sessions_, peers_, flow_control_, forwarded_sessions_, retries_};
     DetachedDeliveries detached_{
         core_, paging_, queue_limits_, settlement_, sessions_, peers_, late_acks_};

@@ -1,6 +1,7 @@
 #include "broker/member/cluster_member.h"
 
 #include "broker/config/host/data_dir.h"
+#include "broker/core/definitions/lost_queues.h"
 #include "broker/core/topology/topology.h"
 #include "broker/node/set_aside.h"
 #include "broker/node/standalone.h"
@@ -216,6 +217,12 @@ void ClusterMember::forget_removed_nodes(const std::vector<cluster::NodeId>& mem
             !std::ranges::binary_search(members, queue.home))
             gone.insert(queue.home);
     });
+    for (const auto& [node, token] : process_tokens(core_.topology())) {
+        if (std::ranges::binary_search(members, node)) continue;
+        thread_.administer(
+            ChangeDefinitions{{DeleteGlobalParameter{process_token_name(node)}}, {}},
+            [](const AdminReply&) {});
+    }
     for (const cluster::NodeId node : gone) {
         node_.log.log(
             LogLevel::info,

@@ -34,11 +34,14 @@ void FailureResponse::delete_queues_of(const std::vector<ClusterNode>& lost) {
     for (const ClusterNode& node : lost) {
         ChangeDefinitions change{delete_transient_queues(core_.topology(), node), {}};
         if (change.commands.empty()) continue;
+        const auto queues = std::ranges::count_if(change.commands, [](const MetadataCommand& one) {
+            return std::holds_alternative<DeleteQueue>(one);
+        });
         log_.log(
             LogLevel::info,
             "cluster: node {} is down, so its {} exclusive and non-durable queues are deleted",
             to_text(node.id),
-            change.commands.size());
+            queues);
         thread_.administer(std::move(change), [](const AdminReply&) {});
     }
 }

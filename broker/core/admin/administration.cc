@@ -10,7 +10,6 @@
 #include "broker/core/definitions/new_features.h"
 #include "broker/core/definitions/vhost_protection.h"
 #include "broker/core/delivery/dispatcher.h"
-#include "broker/core/queue/key_table.h"
 #include "broker/core/replication/shard_placement.h"
 #include "broker/core/replication/shards.h"
 #include "broker/core/topology/configured_rules.h"

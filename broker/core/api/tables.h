@@ -22,6 +22,18 @@ inline constexpr ShortView kRetainedTable = "amq.mqtt.retained";
 /// and is confirmed without effect if there is none. Keys have at most kSessionKeyMax bytes.
 inline constexpr ShortView kSessionTable = "amq.mqtt.sessions";
 inline constexpr std::size_t kSessionKeyMax = 230;
+/// The `timestamp` of a write is the epoch of its connection. A write is nacked if the owner's entry
+/// with this key has a later epoch.
+inline constexpr ByteView kSessionRecordKey = "session";
+/// The entries with this prefix have no owner, and a purge leaves them. A write is nacked if the
+/// entry has a later epoch, and an erasure also if there is none.
+inline constexpr ByteView kWillKeyPrefix = "will.";
+/// The epoch of a will is the message clock in milliseconds, followed by this many random bits.
+inline constexpr int kWillEpochRandomBits = 20;
+/// The clocks of two nodes differ a little, so an epoch counts as later only beyond this margin.
+inline constexpr std::uint64_t kWillEpochMargin = std::uint64_t{2000} << kWillEpochRandomBits;
+/// A write of a will with this `type` is nacked unless the entry exists with the same epoch.
+inline constexpr ShortView kWillUpdateType = "update";
 /// The queues of stored sessions have this prefix.
 inline constexpr ByteView kSessionQueuePrefix = "mqtt-subscription-";
 /// The queues of shared subscriptions have that prefix and this suffix.
@@ -29,12 +41,20 @@ inline constexpr ByteView kSharedQueueSuffix = "-shared";
 /// A shared subscription's queue is auto-delete, with this x-expires, if a clean session made it. A
 /// persistent session changes x-expires when it joins, and the queue then outlives its consumers.
 inline constexpr std::uint32_t kCleanGroupExpirySeconds = 30;
+/// With this argument, which is an array, a queue.bind of an MQTT session binds all these keys in one
+/// change of the topology, or none of them.
+inline constexpr ShortView kBindingKeysArgument = "x-binding-keys";
+/// The core reads these two headers for delivery/resent_publishes.h. The second has the number that
+/// identifies a message of QoS 2. It is even if a repeat of the packet has the same, and else odd.
+inline constexpr ShortView kRetainHeader = "x-mqtt-retain";
+inline constexpr ShortView kUniqueIdHeader = "x-mqtt-qos2-id";
 /// Any other use of a table's queue is refused with this reason.
 inline constexpr ByteView kTableRefusal = "is reserved for MQTT";
 
 /// The value is a pattern as in a binding to a topic exchange.
 inline constexpr ShortView kTableFilterArgument = "x-table-filter";
-/// The value is the name of the queue whose entries a read of kSessionTable returns.
+/// The value is the name of the queue whose entries a read of kSessionTable returns. Without it, the
+/// filter applies to the whole keys.
 inline constexpr ShortView kTableOwnerArgument = "x-table-owner";
 
 inline bool is_table_name(ByteView name) {

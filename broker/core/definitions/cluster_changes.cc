@@ -251,8 +251,6 @@ void ClusterChanges::fail(ChannelState& channel, amqp::AmqpError error) {
 
 void ClusterChanges::propose_for(
     ChannelState& channel, MetadataCommand command, Proposal::Client client) {
-    sessions_.pause(channel);
-    client.channel = key_of(channel);
     ChangeDefinitions request;
     const Bytes& user = channel.session->user;
     const auto* const queue = std::get_if<PutQueue>(&command);
@@ -262,6 +260,13 @@ void ClusterChanges::propose_for(
     if (replicated && !user.empty())
         request.commands.emplace_back(
             PutGlobalParameter{queue_parameter_name(QueueParameter::maker, {}), user});
+    propose_for(channel, request, std::move(client));
+}
+
+void ClusterChanges::propose_for(
+    ChannelState& channel, const ChangeDefinitions& request, Proposal::Client client) {
+    sessions_.pause(channel);
+    client.channel = key_of(channel);
     channel.session->last_proposal = propose(request, std::move(client));
 }
 

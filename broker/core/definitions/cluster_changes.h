@@ -34,11 +34,16 @@ public:
     }
     /// Proposes the command, and pauses the channel until it is applied.
     void propose_for(ChannelState& channel, MetadataCommand command, Proposal::Client client);
+    void propose_for(
+        ChannelState& channel, const ChangeDefinitions& request, Proposal::Client client);
     /// Makes the change that the method M needs: at once on a single node, and through the metadata
     /// group in a cluster. Then `answer(ChannelState&)` replies to the client. An error from it
     /// fails the channel.
     template <class M, class Answer>
     Done make(ChannelState& channel, MetadataCommand command, Answer answer);
+    /// Makes several changes in the same way, without checking the lengths of their names.
+    template <class M, class Answer>
+    Done make_all(ChannelState& channel, const ChangeDefinitions& request, Answer answer);
     /// Deletes the queue at once on a single node, and proposes its deletion in a cluster.
     void delete_queue(QueueEntry& entry);
     /// Returns true, and parks the close, while the connection has unanswered proposals.
@@ -61,6 +66,8 @@ public:
     std::optional<Milliseconds> next_deadline() const;
 
 private:
+    template <class M, class Answer>
+    Proposal::Client answering(Answer answer);
     void fail(ChannelState& channel, amqp::AmqpError error);
     void apply_entry(const ClusterEntry& entry);
     /// Delays the proposal's answer until the other nodes have applied the log up to `index`.
@@ -93,6 +100,24 @@ Done ClusterChanges::make(ChannelState& channel, MetadataCommand command, Answer
         definitions_.define(command, channel.session);
         return answer(channel);
     }
+    propose_for(channel, std::move(command), answering<M>(std::move(answer)));
+    return {};
+}
+
+template <class M, class Answer>
+Done ClusterChanges::make_all(
+    ChannelState& channel, const ChangeDefinitions& request, Answer answer) {
+    if (!core_.clustered() || request.commands.empty()) {
+        for (MetadataCommand command : request.commands)
+            definitions_.define(command, channel.session);
+        return answer(channel);
+    }
+    propose_for(channel, request, answering<M>(std::move(answer)));
+    return {};
+}
+
+template <class M, class Answer>
+Proposal::Client ClusterChanges::answering(Answer answer) {
     Proposal::Client client;
     client.after = [this, answer](ChannelState& waiting, const AdminReply& outcome) {
         const Done done = outcome.outcome == AdminOutcome::done
@@ -100,8 +125,7 @@ Done ClusterChanges::make(ChannelState& channel, MetadataCommand command, Answer
                               : amqp::AmqpError{amqp::ReplyCode::not_found, outcome.text};
         if (done.has_error()) fail(waiting, caused_by<M>(done.error()));
     };
-    propose_for(channel, std::move(command), std::move(client));
-    return {};
+    return client;
 }
 
 }  // namespace lvt::broker

@@ -1,5 +1,6 @@
 #include "broker/core/delivery/deduplication.h"
 
+#include "broker/core/delivery/resent_publishes.h"
 #include "broker/core/queue/duplicate_filter.h"
 
 #include <algorithm>
@@ -17,6 +18,8 @@ constexpr std::uint64_t kIdWaitMaxMs = std::uint64_t{1} << 42;
 constexpr std::size_t kEvictedAtOnce = 4096;
 /// Each new ID evicts up to this many that are expired or surplus, which keeps up with any flood.
 constexpr std::size_t kEvictedPerId = 2;
+/// A queue remembers at most this many packets of MQTT.
+constexpr std::size_t kPacketsMax = 65'536;
 constexpr std::uint64_t kIdBytes = IdAccounts::kBytesPerId;
 
 /// An argument that an earlier version has stored may be 0, which counts as absent.
@@ -76,6 +79,31 @@ void trim_caches_while(CoreContext& core, std::size_t most, bool (&is_short)(con
         if (const auto uid = core.ids.largest_led_cache())
             evict_while(
                 core, *core.topology.find_queue(*uid), 1, [](const FilterId&) { return true; });
+}
+
+/// Nobody has asked for these IDs, so they displace no others, and take at most a quarter of the
+/// memory for keys.
+void remember_packet(
+    CoreContext& core, Queue& queue, const DeduplicationKey& identity, const Message& message) {
+    const DuplicateFilter& filter = *queue.duplicates;
+    const auto is_full = [&] {
+        const std::uint64_t bytes_max = core.pinned.key_bytes_max() / 4;
+        return filter.cached() >= kPacketsMax || lacks_room_for_new_id(core) ||
+               (bytes_max > 0 && core.ids.led_cache_bytes() > bytes_max);
+    };
+    evict_while(core, queue, kEvictedPerId, [&](const FilterId& oldest) {
+        return oldest.has_expired(core.wall_ms()) || is_full();
+    });
+    const std::uint64_t until_ms = core.wall_ms() + DeduplicationId::kWindowMs;
+    add_filter_id(core, queue, {identity, filter.next_number(), until_ms}, message);
+    queue.needs_limit_checks = true;
+}
+
+/// Returns 0 for an ID that is left from a time when the queue deduplicated.
+std::uint64_t end_of_id(const CoreContext& core, const Queue& queue, const FilterId& id) {
+    const bool is_packet = remembers_packets(queue.entry) &&
+                           id.until_ms <= core.wall_ms() + 2 * DeduplicationId::kWindowMs;
+    return is_packet || queue.entry.settings.deduplicates ? id.until_ms : 0;
 }
 
 struct IdLookup {
@@ -150,6 +178,18 @@ void load_filter(Queue& queue) {
     queue.entry.count_ids();
 }
 
+bool remembers_packets(const QueueEntry& queue) {
+    return !queue.settings.deduplicates && is_subscriber_queue(queue);
+}
+
+Screening screen_packet(const CoreContext& core, Queue& queue, const DeduplicationKey& identity) {
+    if (!queue.duplicates)
+        queue.duplicates = std::make_unique<DuplicateFilter>(queue.record.deduplication());
+    if (queue.duplicates->find(identity, core.wall_ms()))
+        return {Screening::Verdict::duplicate, {}};
+    return {Screening::Verdict::accept, identity};
+}
+
 Screening screen(const CoreContext& core, const Queue& queue, MessageIds& ids) {
     const std::optional<IdLookup> id = look_up_id(core, queue, ids);
     if (!id) return {};
@@ -177,6 +217,7 @@ bool may_lack_memory(const CoreContext& core, const Queue& queue, const Message&
 void remember_id(CoreContext& core, Queue& queue, const DeduplicationKey& key, MessageIds& ids) {
     const Message& message = ids.message();
     const QueueSettings& settings = queue.entry.settings;
+    if (!settings.deduplicates) return remember_packet(core, queue, key, message);
     const DuplicateFilter& filter = *queue.duplicates;
     const std::uint64_t size = cache_size_of(settings);
     evict_while(core, queue, kEvictedAtOnce, [&](const FilterId&) {
@@ -200,18 +241,17 @@ void move_id(CoreContext& core, Queue& queue, FilterId id, const Message& messag
 }
 
 void expire_ids(CoreContext& core, Queue& queue) {
-    const bool is_on = queue.entry.settings.deduplicates;
     evict_while(core, queue, kEvictedAtOnce, [&](const FilterId& oldest) {
-        return !is_on || oldest.has_expired(core.wall_ms());
+        return end_of_id(core, queue, oldest) <= core.wall_ms();
     });
 }
 
 std::optional<Milliseconds> next_id_expiry(const CoreContext& core, const Queue& queue) {
     const FilterId* const oldest = queue.duplicates->oldest();
     if (!oldest) return std::nullopt;
-    const bool is_on = queue.entry.settings.deduplicates;
-    if (is_on && oldest->until_ms == FilterId::kForever) return std::nullopt;
-    const std::uint64_t due_ms = is_on ? oldest->until_ms + kIdExpirySlackMs : 0;
+    const std::uint64_t end_ms = end_of_id(core, queue, *oldest);
+    if (end_ms == FilterId::kForever) return std::nullopt;
+    const std::uint64_t due_ms = end_ms + kIdExpirySlackMs;
     // The next slice of overdue IDs is evicted in a later turn.
     const std::uint64_t left = due_ms > core.wall_ms() ? due_ms - core.wall_ms() : 1;
     return core.now.monotonic + Milliseconds(std::min(left, kIdWaitMaxMs));

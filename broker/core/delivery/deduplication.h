@@ -39,6 +39,12 @@ void trim_caches(CoreContext& core);
 /// Gives the queue a filter, if it needs one and has none.
 void load_filter(Queue& queue);
 
+/// Returns true if the queue recognises MQTT's packets (resent_publishes.h), and no other IDs.
+bool remembers_packets(const QueueEntry& queue);
+/// Replaces screen() for a packet and such a queue, which it gives a filter.
+[[nodiscard]] Screening screen_packet(
+    const CoreContext& core, Queue& queue, const DeduplicationKey& identity);
+
 // The following functions require that the queue has a filter.
 
 [[nodiscard]] Screening screen(const CoreContext& core, const Queue& queue, MessageIds& ids);

@@ -1,13 +1,14 @@
 #include "broker/core/delivery/enqueuer.h"
 
 #include "broker/core/delivery/deduplication.h"
+#include "broker/core/delivery/resent_publishes.h"
 
 namespace lvt::broker {
 
 Enqueued Enqueuer::enqueue(
     std::span<Queue* const> queues, MessagePtr&& message, Origin origin, const Queue* exempt) {
     if (queues.size() != 1 || queues.front()->refuses_when_full || queues.front()->stream ||
-        queues.front()->duplicates) [[unlikely]]
+        queues.front()->duplicates || message->hides_bcc()) [[unlikely]]
         return enqueue_in_all(queues, std::move(message), origin, exempt);
     // Most messages go to one queue without a limit, which takes over the caller's reference.
     Queue& queue = *queues.front();
@@ -30,8 +31,13 @@ Enqueued Enqueuer::enqueue(
     std::vector<const Queue*> repeating;
     std::vector<std::pair<Queue*, DeduplicationKey>> keys;
     MessageIds ids(*message);
+    const PublishMark mark = message->hides_bcc() ? mark_of(*message) : PublishMark();
     for (Queue* const queue : queues) {
-        const Screening screening = queue->duplicates ? screen(core_, *queue, ids) : Screening();
+        Screening screening;
+        if (mark.identity && remembers_packets(queue->entry))
+            screening = screen_packet(core_, *queue, *mark.identity);
+        else if (queue->duplicates)
+            screening = screen(core_, *queue, ids);
         if (screening.verdict == Screening::Verdict::duplicate) {
             repeating.push_back(queue);
             ++core_.stats.duplicates_dropped;
@@ -42,6 +48,7 @@ Enqueued Enqueuer::enqueue(
             (screening.verdict == Screening::Verdict::no_memory && origin == Origin::publisher) ||
             (queue->refuses_when_full && queue != exempt && refusing_.refuses(*queue, *message))) {
             result.rejected_by.push_back(queue);
+            result.is_refused |= !mark.is_shared || !is_subscriber_queue(queue->entry);
         } else if (screening.key) {
             keys.emplace_back(queue, *screening.key);
         }

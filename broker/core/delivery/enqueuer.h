@@ -19,6 +19,8 @@ struct Enqueued {
     std::vector<Queue*> rejected_by;
     /// This holds the message if a queue rejected it.
     MessagePtr rejected;
+    /// The publisher must learn of that. See resent_publishes.h for the exception.
+    bool is_refused = false;
     /// The message is in the next commit, or it duplicates one that is stored by then.
     bool stored = false;
 

@@ -4,6 +4,7 @@
 #include "broker/core/context/session_state.h"
 #include "broker/core/delivery/deduplication.h"
 #include "broker/core/queue/key_table.h"
+#include "protocol/amqp/properties.h"
 #include "protocol/base/parse_number.h"
 
 #include <algorithm>
@@ -61,13 +62,61 @@ ByteView literal_prefix(ByteView pattern) {
     return pattern.substr(0, wildcard == 0 ? 0 : wildcard - 1);
 }
 
+/// Returns a higher key such that none between the two matches the pattern. It is empty if no higher
+/// key matches, and nothing if the next key may.
+std::optional<Bytes> next_candidate(ByteView pattern, ByteView key) {
+    std::size_t in_pattern = 0;
+    for (std::size_t in_key = 0; in_key <= key.size();) {
+        const Bytes before(key.substr(0, in_key));
+        // The slash is the character after the dot.
+        const Bytes behind = before.empty() ? "" : before.substr(0, in_key - 1) + '/';
+        if (in_pattern > pattern.size()) return behind;
+        const ByteView word = next_word(pattern, in_pattern);
+        if (word == "#") break;
+        if (next_word(key, in_key) == word || word == "*") continue;
+        Bytes wanted = before + Bytes(word);
+        if (key < wanted) return wanted;
+        wanted += '.';
+        return key < wanted ? wanted : behind;
+    }
+    return std::nullopt;
+}
+
 bool is_session_table(const Queue& queue) { return queue.entry.name == ByteView(kSessionTable); }
+
+bool is_will(const Queue& queue, ByteView key) {
+    return is_session_table(queue) && key.starts_with(kWillKeyPrefix);
+}
+
+std::uint64_t epoch_of(const TableEntry& entry) {
+    return amqp::Properties(entry.properties()).timestamp().value_or(0);
+}
+
+/// Applies the rules for epochs in api/tables.h.
+bool is_overtaken(const Queue& queue, const Message& message) {
+    const amqp::Properties properties(message.properties());
+    const std::optional<std::uint64_t> epoch = properties.timestamp();
+    if (!epoch || !is_session_table(queue)) return false;
+    const ByteView key = message.routing_key();
+    if (!is_will(queue, key)) {
+        const Bytes record = Bytes(key.substr(0, key.find('.') + 1)).append(kSessionRecordKey);
+        const TableEntry* const entry = queue.table->find(record);
+        return entry && epoch_of(*entry) > *epoch;
+    }
+    const TableEntry* const entry = queue.table->find(key);
+    // The entry may be outdated while the table has not taken all earlier writes.
+    const bool is_current = queue.order.ready() == 0;
+    if (properties.type() == ByteView(kWillUpdateType))
+        return !is_current || !entry || epoch_of(*entry) != *epoch;
+    if (message.body().empty()) return entry ? epoch_of(*entry) > *epoch : is_current;
+    return entry && epoch_of(*entry) > *epoch + kWillEpochMargin;
+}
 
 /// Returns true if the entry has expired, or if its owner has been deleted.
 bool is_dead_entry(const CoreContext& core, const Queue& queue, const TableEntry& entry) {
     if (entry.has_expired(core.wall_ms())) return true;
-    if (!is_session_table(queue)) return false;
     const ByteView key = entry.key();
+    if (!is_session_table(queue) || is_will(queue, key)) return false;
     const storage::QueueUid owner(
         parse_number<std::uint64_t>(key.substr(0, key.find('.'))).value_or(0));
     return owner < core.topology.next_queue_uid() && !core.topology.find_entry(owner);
@@ -158,9 +207,8 @@ void continue_read(CoreContext& core, Queue& queue, Consumer& consumer) {
     KeyTable::Read& read = queue.table->reads[consumer.id];
     if (read.has_ended) return;
     Bytes prefix;
-    if (is_session_table(queue)) {
-        const QueueEntry* const owner =
-            queue.entry.vhost->find_queue(text_argument(consumer, kTableOwnerArgument));
+    if (const ByteView name = text_argument(consumer, kTableOwnerArgument); !name.empty()) {
+        const QueueEntry* const owner = queue.entry.vhost->find_queue(name);
         prefix = owner_prefix(owner ? owner->uid : storage::QueueUid());
     }
     const std::size_t key_from = prefix.size();
@@ -174,11 +222,18 @@ void continue_read(CoreContext& core, Queue& queue, Consumer& consumer) {
         return at != index.end() &&
                (is_exact ? at->first == prefix : at->first.starts_with(prefix));
     };
-    for (; is_in_range() && !core.work.is_over() && queue.consumers.has_credit(consumer); ++at) {
+    while (is_in_range() && !core.work.is_over() && queue.consumers.has_credit(consumer)) {
         core.work.add_discard();
         const TableEntry& entry = *at->second;
-        if (key_matches(filter, at->first.substr(key_from)) && !entry.has_expired(core.wall_ms()))
-            send_entry(core, consumer, message_of(core.pool, queue, entry, key_from));
+        const ByteView key = at->first.substr(key_from);
+        ++at;
+        if (key_matches(filter, key)) {
+            if (!is_dead_entry(core, queue, entry))
+                send_entry(core, consumer, message_of(core.pool, queue, entry, key_from));
+        } else if (const std::optional<Bytes> next = next_candidate(filter, key)) {
+            at =
+                next->empty() ? index.end() : index.lower_bound(prefix.substr(0, key_from) + *next);
+        }
     }
     if (at != first) read.last_key = Bytes(std::prev(at)->first);
     if (is_in_range()) return;
@@ -199,12 +254,13 @@ void serve_reads(CoreContext& core, Queue& queue) {
     });
 }
 
-/// Retained messages leave an eighth of the keys' budget to sessions, which cannot work without it.
+/// Retained messages and wills leave an eighth of the keys' budget to sessions, which cannot work
+/// without it.
 bool write_fits(const CoreContext& core, const Queue& queue, const Message& message) {
     const std::uint64_t growth = queue.table->growth_by(message);
     const std::uint64_t bytes = fixed_key_bytes(core) + growth;
-    return growth == 0 ||
-           core.pinned.led_keys_fit(bytes + (is_session_table(queue) ? 0 : bytes / 7));
+    const bool is_of_session = is_session_table(queue) && !is_will(queue, message.routing_key());
+    return growth == 0 || core.pinned.led_keys_fit(bytes + (is_of_session ? 0 : bytes / 7));
 }
 
 }  // namespace
@@ -225,7 +281,8 @@ void run_table(CoreContext& core, Paging& paging, Queue& queue, bool may_deliver
 }
 
 bool table_refuses(CoreContext& core, Queue& queue, const Message& message) {
-    if (message.exchange() != ByteView(queue.entry.name)) return true;
+    if (message.exchange() != ByteView(queue.entry.name) || is_overtaken(queue, message))
+        return true;
     KeyTable& table = *queue.table;
     if (write_fits(core, queue, message)) return false;
     if (core.monotonic_ms() < table.next_sweep_ms) return true;
@@ -248,8 +305,13 @@ bool table_refuses(CoreContext& core, Queue& queue, const Message& message) {
 
 std::uint64_t clear_table(CoreContext& core, Queue& queue) {
     KeyTable& table = *queue.table;
-    const std::uint64_t count = table.entries().size();
-    while (!table.entries().empty()) erase_entry(queue, table.entries().front(), 0);
+    std::uint64_t count = 0;
+    for (auto at = table.entries().begin(); at != table.entries().end();) {
+        const TableEntry& entry = *at++;
+        if (is_will(queue, entry.key())) continue;
+        erase_entry(queue, entry, 0);
+        ++count;
+    }
     for (KeyTable::Obsolete& one : table.obsolete) one.after = 0;
     settle_obsolete(core, queue);
     return count;

@@ -11,9 +11,9 @@ namespace lvt::broker {
 
 /// Takes the queue's ready messages, and serves its consumers if `may_deliver`.
 void run_table(CoreContext& core, Paging& paging, Queue& queue, bool may_deliver);
-/// Returns true if the message is no write of the table, or if there is no memory for it.
+/// Returns true if the message is no write of the table, has an old epoch, or finds no memory.
 bool table_refuses(CoreContext& core, Queue& queue, const Message& message);
-/// Erases all entries, and returns their number.
+/// Erases all entries but the wills, and returns their number.
 std::uint64_t clear_table(CoreContext& core, Queue& queue);
 
 /// Returns the message that ends a read of the table with this name.

@@ -163,7 +163,7 @@ Table DeathHeaders::build(bool drop_copies) const {
         const bool is_copy =
             name == "BCC" || (name == "CC" && !compatibility_.dead_letters_keep_cc);
         if (name == kDeaths || (drop_copies && is_copy)) continue;
-        if (name == kDiedIn && message_.hides_bcc()) continue;
+        if ((name == kDiedIn || name == kPublishMark) && message_.hides_bcc()) continue;
         if (is_death_summary(name, "x-last-death-")) continue;
         if (first_ && is_death_summary(name, "x-first-death-")) continue;
         out.add_value(name, value);

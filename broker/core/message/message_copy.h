@@ -15,8 +15,13 @@ inline constexpr ByteView kDeaths = "x-death";
 /// since a client rejected them last.
 inline constexpr ByteView kDiedIn = "x-died-in";
 
+/// The core adds this header to some publishes of MQTT clients (see delivery/resent_publishes.h).
+inline constexpr ByteView kPublishMark = "x-publish-mark";
+
 /// Returns true for the headers that Message::hides_bcc() hides.
-inline bool is_hidden_header(ByteView name) { return name == "BCC" || name == kDiedIn; }
+inline bool is_hidden_header(ByteView name) {
+    return name == "BCC" || name == kDiedIn || name == kPublishMark;
+}
 
 /// The views in the result are valid as long as the message.
 MessageParts parts_of(const Message& message);

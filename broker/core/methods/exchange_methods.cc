@@ -1,5 +1,6 @@
 #include "broker/core/methods/exchange_methods.h"
 
+#include "broker/core/api/tables.h"
 #include "broker/core/context/deprecation.h"
 #include "broker/core/context/ignored_deduplication.h"
 #include "broker/core/context/sessions.h"
@@ -263,7 +264,35 @@ Done ExchangeMethods::run(ChannelState& channel, const amqp::ExchangeUnbind& met
         method.no_wait);
 }
 
+Done ExchangeMethods::bind_all(
+    ChannelState& channel, const amqp::QueueBind& method, amqp::ArrayView keys) {
+    const amqp::Table no_arguments;
+    ChangeDefinitions request;
+    std::uint64_t bytes = 0;
+    Done done;
+    keys.for_each([&](const amqp::FieldValue& key) {
+        if (done.has_error()) return;
+        core_.client_work.add_method();
+        auto command = plan(
+            *channel.session,
+            {true, true, method.exchange, method.queue, Bytes(key.raw), no_arguments});
+        if (command.has_error()) done = command.error();
+        if (command.has_error() || !*command) return;
+        bytes += added_size(core_.topology, **command);
+        request.commands.push_back(std::move(**command));
+    });
+    if (done.has_value()) done = core_.pinned.check_definitions(bytes);
+    if (done.has_error()) return done;
+    return changes_.make_all<amqp::QueueBind>(channel, request, [this](ChannelState& c) -> Done {
+        sessions_.reply_unchanged(c, true, false, amqp::QueueBindOk{});
+        return {};
+    });
+}
+
 Done ExchangeMethods::run(ChannelState& channel, const amqp::QueueBind& method) {
+    if (const auto keys = method.arguments.find(kBindingKeysArgument);
+        keys && channel.session->traits.stores_state)
+        return bind_all(channel, method, amqp::ArrayView(keys->array().value_or("")));
     const auto name = resolve_queue_name(channel, method.queue);
     if (name.has_error()) return name.error();
     // If the method names neither a queue nor a key, the queue's name is the key.

@@ -41,6 +41,8 @@ private:
         const SessionState& session, const BindingRequest& request) const;
     template <class M, class Ok>
     Done bind(ChannelState& channel, const BindingRequest& request, bool no_wait);
+    /// See kBindingKeysArgument.
+    Done bind_all(ChannelState& channel, const amqp::QueueBind& method, amqp::ArrayView keys);
 
     CoreContext& core_;
     ClusterChanges& changes_;

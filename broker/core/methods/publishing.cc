@@ -6,6 +6,7 @@
 #include "broker/core/delivery/confirms.h"
 #include "broker/core/delivery/dead_letters.h"
 #include "broker/core/delivery/enqueuer.h"
+#include "broker/core/delivery/resent_publishes.h"
 #include "broker/core/message/death_headers.h"
 #include "broker/core/message/message_copy.h"
 #include "broker/core/message/message_stamps.h"
@@ -60,6 +61,8 @@ void Publishing::publish(ChannelState& channel, Publish& command) {
     if (!route) return;
     if (channel.mode == ChannelMode::transaction)
         return transaction_buffer_.add(channel, command, *route);
+    if (channel.session->traits.stores_state && command.publish_seqno) [[unlikely]]
+        mark_publish(core_, *route, command.message);
     if (dispatcher_.behind() > 0) [[unlikely]]
         flow_control_.hold_back_if_behind(*channel.session, *route);
     if (!route->elsewhere.empty() && leader_wait_.wait(channel, *route, command)) [[unlikely]]
@@ -103,8 +106,9 @@ bool Publishing::enqueue_routed(
     const Enqueued enqueued =
         enqueuer_.enqueue(route.queues, std::move(command.message), Origin::publisher);
     if (enqueued.stored) channel.last_ticket = core_.commits.ticket();
-    if (enqueued.rejected) [[unlikely]] {
+    if (enqueued.rejected) [[unlikely]]
         dead_letters_.add_rejected(enqueued);
+    if (enqueued.is_refused) [[unlikely]] {
         if (command.publish_seqno) nack_publish(core_, channel, command.publish_seqno);
         return false;
     }

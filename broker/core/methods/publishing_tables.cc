@@ -43,7 +43,8 @@ MessagePtr with_owner(MessagePool& pool, const VirtualHost& vhost, const Message
     };
     const VirtualHost& vhost = *channel.session->vhost;
     const ByteView name = command.message->exchange();
-    const bool has_owner = name == ByteView(kSessionTable);
+    const bool has_owner = name == ByteView(kSessionTable) &&
+                           !command.message->routing_key().starts_with(kWillKeyPrefix);
     if (has_owner && command.message->routing_key().size() > kSessionKeyMax) return reply(false);
     QueueEntry* table = vhost.find_queue(name);
     if (!table) {

@@ -11,9 +11,9 @@
 #include "broker/core/definitions/new_features.h"
 #include "broker/core/delivery/dispatcher.h"
 #include "broker/core/delivery/queue_limits.h"
+#include "broker/core/delivery/resent_publishes.h"
 #include "broker/core/message/reply_to.h"
 #include "broker/core/methods/event_access.h"
-#include "broker/core/queue/key_table.h"
 #include "broker/core/remote/remote_queues.h"
 #include "broker/core/replication/shard_placement.h"
 #include "broker/core/topology/argument_check.h"
@@ -109,6 +109,31 @@ Done check_purpose(
         fmt::format(
             "cannot declare queue '{}': x-internal-purpose 'parking' is reserved for links",
             declare.queue)};
+}
+
+/// An MQTT client takes its ID over from a node that has not answered the claim.
+Done delete_overtaken(
+    ClusterChanges& changes, Sessions& sessions, ChannelState& channel, const QueueEntry& queue) {
+    const auto reply = [&sessions](ChannelState& waiting) -> Done {
+        sessions.reply(waiting, amqp::QueueDeleteOk{0});
+        return {};
+    };
+    return changes.make<amqp::QueueDelete>(
+        channel, DeleteQueue{queue.vhost->name(), queue.name, queue.uid}, reply);
+}
+
+Done check_conditions_supported(const QueueEntry& queue, const amqp::QueueDelete& method) {
+    // MQTT deletes the queue of a shared subscription with if-unused, whatever its type is.
+    const bool has_condition = method.if_empty || (method.if_unused && !is_subscriber_queue(queue));
+    if (queue.settings.type != QueueType::quorum || !has_condition) return {};
+    return AmqpError{
+        ReplyCode::not_implemented,
+        fmt::format(
+            "cannot delete queue '{}' in vhost '{}'. queue.delete operations with {} flag set are "
+            "not supported by quorum queues",
+            queue.name,
+            queue.vhost->name(),
+            method.if_unused ? "if-unused" : "if-empty")};
 }
 
 }  // namespace
@@ -316,21 +341,15 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
         sessions_.reply_unchanged(channel, true, method.no_wait, amqp::QueueDeleteOk{0});
         return {};
     }
+    if (!entry->here && entry->exclusive && session.traits.stores_state &&
+        is_subscriber_queue(*entry))
+        return delete_overtaken(changes_, sessions_, channel, *entry);
     if (!entry->here && remote_.wait_for_deletion(channel, *entry, method)) return {};
     if (is_locked(*entry, session)) return locked(*entry);
     if (!entry->here) return remote_.remove(channel, *entry, method);
     if (wait_for_consumers(sessions_, channel, *entry, method, core_.now.monotonic)) return {};
     const Queue& queue = *entry->here;
-    if (entry->settings.type == QueueType::quorum && (method.if_empty || method.if_unused)) {
-        return AmqpError{
-            ReplyCode::not_implemented,
-            fmt::format(
-                "cannot delete queue '{}' in vhost '{}'. queue.delete operations with {} flag set "
-                "are not supported by quorum queues",
-                entry->name,
-                session.vhost->name(),
-                method.if_unused ? "if-unused" : "if-empty")};
-    }
+    LVT_TRY(check_conditions_supported(*entry, method));
     const auto refuse = [&](const char* why) {
         return AmqpError{
             ReplyCode::precondition_failed,

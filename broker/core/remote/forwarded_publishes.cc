@@ -3,6 +3,7 @@
 #include "broker/core/api/tables.h"
 #include "broker/core/delivery/deduplication.h"
 #include "broker/core/delivery/enqueuer.h"
+#include "broker/core/delivery/resent_publishes.h"
 #include "protocol/base/assert.h"
 
 #include <algorithm>
@@ -27,6 +28,12 @@ bool writes_table(const Topology& topology, const ShardPublish& item) {
     return queue && is_table_name(queue->name);
 }
 
+/// Returns false if the queue has never had enough messages to reach its limit.
+bool may_have_been_full(const Queue& queue) {
+    const QueueSettings& limits = queue.entry.settings;
+    return limits.max_length_bytes || queue.order.next_seq() > limits.max_length.value_or(0);
+}
+
 bool is_deleted(const Topology& topology, storage::QueueUid uid) {
     return uid < topology.next_queue_uid() && topology.find_entry(uid) == nullptr;
 }
@@ -46,7 +53,7 @@ ForwardedPublishes::Published ForwardedPublishes::publish(
     }
     const Enqueued enqueued = enqueuer_.enqueue(queues, MessagePtr(published), Origin::publisher);
     dead_letters_.add_rejected(enqueued);
-    const Published out{misses_queue || !enqueued.rejected_by.empty(), enqueued.stored};
+    const Published out{misses_queue || enqueued.is_refused, enqueued.stored};
     queues.clear();
     queues_ = std::move(queues);
     return out;
@@ -59,9 +66,12 @@ ForwardedPublishes::Published ForwardedPublishes::publish(
     if (!shards_.is_news(item.shard, from, item.mark, core_.commits.messages_added()) &&
         !writes_table(core_.topology, item)) {
         // The log does not record whether a full queue rejected the original.
+        const bool is_shared = mark_of(*item.message).is_shared;
         const auto may_have_refused = [&](storage::QueueUid uid) {
             const Queue* const queue = core_.topology.find_queue(uid);
-            if (!queue || queue->refuses_when_full) return queue != nullptr;
+            if (!queue) return false;
+            if (is_shared && is_subscriber_queue(queue->entry)) return false;
+            if (queue->refuses_when_full && may_have_been_full(*queue)) return true;
             // An ID that the queue does not know may have found no memory.
             return queue->duplicates && may_lack_memory(core_, *queue, *item.message);
         };

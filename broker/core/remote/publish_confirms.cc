@@ -118,6 +118,15 @@ void PublishConfirms::finish_publish(AwaitedPublish& done, bool lost) {
         mover_.finish_move(std::get<RemoteMove>(done.what));
 }
 
+void PublishConfirms::confirm_unanswered(RemoteNode& peer, std::uint64_t number) {
+    if (const auto run = take_out(peer, number)) return send(run->channel, run->seqnos, false);
+    const auto found = awaited_at(peer, number);
+    if (found == peer.awaited.end() || found->number != number || !found->is_transient) return;
+    AwaitedPublish awaited = std::move(*found);
+    peer.awaited.erase(found);
+    finish_publish(awaited, false);
+}
+
 std::optional<AwaitedPublish> PublishConfirms::withdraw(RemoteNode& peer, const KeptPublish& kept) {
     const std::uint64_t bytes = kept.publish.message->charge();
     const auto batch =

@@ -36,6 +36,8 @@ public:
     void answered(const RemoteWaitPtr& wait, bool refused);
     /// Confirms the publish, or nacks it if it is `lost`.
     void finish_publish(AwaitedPublish& done, bool lost);
+    /// Confirms a publish to transient queues without the node's answer (see SilentNodes).
+    void confirm_unanswered(RemoteNode& peer, std::uint64_t number);
     /// Stops expecting the node's answer to a publish. Returns what waits for that answer.
     static std::optional<AwaitedPublish> withdraw(RemoteNode& peer, const KeptPublish& kept);
     /// Nacks the unanswered publishes to the unreplicated queues of a node whose stream has ended.

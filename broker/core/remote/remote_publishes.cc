@@ -14,6 +14,7 @@
 #include "broker/core/remote/outbox.h"
 #include "broker/core/remote/publish_confirms.h"
 #include "broker/core/remote/publish_retries.h"
+#include "broker/core/remote/silent_nodes.h"
 
 #include <boost/container/small_vector.hpp>
 
@@ -86,7 +87,7 @@ bool RemotePublishes::publish(
     const Enqueued enqueued =
         enqueuer_.enqueue(route.queues, MessagePtr(message), Origin::publisher);
     if (enqueued.stored) channel.last_ticket = core_.commits.ticket();
-    parts.refused = !enqueued.rejected_by.empty();
+    parts.refused = enqueued.is_refused;
     // A confirm waits for this node's own commit only if an unreplicated queue stores the message.
     bool stored = false;
     for (const Queue* const queue : route.queues) {
@@ -191,6 +192,8 @@ void RemotePublishes::send_parts(
         const bool is_transient =
             has_own && std::ranges::find(parts.durable, peer) == parts.durable.end();
         if (has_own) {
+            const bool is_clean = is_transient && parts.is_awaited && !parts.is_import;
+            if (is_clean) silent_nodes_.on_publish(*peer);
             send_publish(*peer, parts.message, parts.is_awaited);
             if (wait) await_last_publish(*peer, wait, is_transient);
         }

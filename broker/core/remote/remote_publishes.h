@@ -15,13 +15,14 @@ class Peers;
 class PublishConfirms;
 class PublishRetries;
 class Sessions;
+class SilentNodes;
 
 class RemotePublishes {
 public:
     RemotePublishes(
         CoreContext& core, Sessions& sessions, Peers& peers, FlowControl& flow_control,
         Enqueuer& enqueuer, DeadLetters& dead_letters, PublishRetries& retries,
-        PublishConfirms& confirms)
+        PublishConfirms& confirms, SilentNodes& silent_nodes)
         : core_(core),
           sessions_(sessions),
           peers_(peers),
@@ -29,7 +30,8 @@ public:
           enqueuer_(enqueuer),
           dead_letters_(dead_letters),
           retries_(retries),
-          confirms_(confirms) {}
+          confirms_(confirms),
+          silent_nodes_(silent_nodes) {}
 
     /// Returns false if a queue rejected the message or is unavailable. If `transaction` is not
     /// null, it collects the answers in place of a confirm.
@@ -59,6 +61,7 @@ private:
     DeadLetters& dead_letters_;
     PublishRetries& retries_;
     PublishConfirms& confirms_;
+    SilentNodes& silent_nodes_;
 };
 
 }  // namespace lvt::broker

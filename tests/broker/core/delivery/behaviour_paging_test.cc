@@ -241,6 +241,22 @@ TEST_P(Paging, LengthLimitsHoldForWhatIsInPages) {
     EXPECT_EQ(numbers(c.take_bodies()), range(2000, 5000));
 }
 
+TEST_P(Paging, AConsumerOfLargeMessagesGetsItsBatchAfterAWait) {
+    SimOptions small = options();
+    small.core.unacked_bytes_max = 1024 * 1024;
+    small.core.slow_start_window = 0;
+    SimBroker limited(small);
+    SimClient& c = limited.connect();
+    c.open_channel(1);
+    c.declare_queue(1, "q");
+    for (int i = 0; i < 20; ++i) c.publish(1, "", "q", Bytes(300'000, ' '));
+    c.consume(1, "q");
+    limited.advance(Milliseconds{4'000});
+    EXPECT_EQ(c.take_bodies().size(), 4U);
+    limited.advance(Milliseconds{2'000});
+    EXPECT_EQ(c.take_bodies().size(), 12U);
+}
+
 TEST_P(Paging, ConsumersThatNeverAckGetNoMoreThanTheLimitAndOthersGoOn) {
     SimOptions small = options();
     small.core.unacked_bytes_max = 3 * 1024 * 1024;

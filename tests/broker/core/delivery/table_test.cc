@@ -61,14 +61,33 @@ TEST(Tables, AKeyHasItsLastValueAndAnEmptyBodyErasesIt) {
 }
 
 TEST(Tables, AFilterMatchesAsABindingDoes) {
-    const std::vector<Bytes> keys{"", ".", "a", "a.", ".a", "ab", "a.b", "a..b", "a.b.c", "b.a"};
+    const std::vector<Bytes> keys{
+        "",
+        ".",
+        "a",
+        "a.",
+        ".a",
+        "ab",
+        "a.b",
+        "a..b",
+        "a.b.c",
+        "b.a",
+        "a!",
+        "a!.b",
+        "a.b!",
+        "a.b!.c",
+        "a/b",
+        "b.a.c",
+        "b.b",
+        "b.b.b.c"};
     SimBroker broker;
     SimClient& client = table_client(broker);
     for (const Bytes& key : keys) retain(client, {{key, "value"}});
     SimClient& amqp = broker.connect();
     amqp.open_channel(1);
     for (const ByteView filter :
-         {"", "#", "*", "a", "a.#", "a.*", "*.a", "#.b", "a.*.#", "*.*", ".#", "a.#.c", "a*"}) {
+         {"",   "#",     "*",  "a",   "a.#",   "a.*",   "*.a",   "#.b", "a.*.#", "*.*",
+          ".#", "a.#.c", "a*", "*.b", "*.b.c", "*.*.c", "*.b.#", "*.",  "a.*.c", "*.b!.*"}) {
         const Bytes queue = "for " + Bytes(filter);
         amqp.declare_queue(1, queue);
         amqp.call<amqp::QueueBindOk>(
