@@ -4,9 +4,11 @@ if(NOT LEVERET_MQTT)
     return()
 endif()
 leveret_app_sources(service.cc)
+if(LEVERET_HTTP_API)
+    leveret_app_sources(endpoints.cc)
+endif()
 leveret_library(leveret_mqtt
     SOURCES
-        client_registry.cc
         mapping/message_mapping.cc
         mapping/names.cc
         session/context.cc
@@ -14,12 +16,24 @@ leveret_library(leveret_mqtt
         session/flights.cc
         session/inbox.cc
         session/outbox.cc
+        session/packet_identities.cc
         session/retained_reads.cc
         session/session.cc
         session/session_connect.cc
+        session/session_end.cc
         session/session_queues.cc
+        session/session_queues_batches.cc
         session/session_queues_open.cc
         session/stored_session.cc
+        session/stored_will.cc
         session/subscriptions.cc
         session/will.cc
-    LIBRARIES leveret_mqtt_codec leveret_session OpenSSL::Crypto)
+    COLD_SOURCES
+        node/client_registry.cc
+        node/due_wills.cc
+        node/exchange_watch.cc
+        node/node_host.cc
+        node/own_wills.cc
+        node/service_parts.cc
+        node/table_client.cc
+    LIBRARIES leveret_mqtt_codec leveret_session Boost::json OpenSSL::Crypto)

@@ -3,6 +3,7 @@
 #include "broker/config/keys/key_rules.h"
 #include "broker/config/keys/takers.h"
 #include "broker/ctl/verb.h"
+#include "broker/management/api/management_api.h"
 #include "broker/mqtt/mqtt_config.h"
 #include "broker/node/application_options.h"
 
@@ -95,23 +96,22 @@ constexpr CtlVerb kMqttVerbs[] = {
 
 }  // namespace
 
-constinit const Feature kMqttFeature{
-    .name = "mqtt",
-    .title = "MQTT",
-    .option = "LEVERET_MQTT",
-    .plugins = kMqttPlugins,
+constinit const Feature kMqttFeature {
+    .name = "mqtt", .title = "MQTT", .option = "LEVERET_MQTT", .plugins = kMqttPlugins,
     .protocol = DefaultPorts{1883, 15675},
-    .key_rules = [] { return std::span<const KeyRule>(kMqttKeyRules); },
-    .terms = kMqttTerms,
+    .key_rules = [] { return std::span<const KeyRule>(kMqttKeyRules); }, .terms = kMqttTerms,
     .verbs = [] { return std::span<const CtlVerb>(kMqttVerbs); },
+#if !defined(LEVERET_WITHOUT_MQTT) && !defined(LEVERET_WITHOUT_HTTP_API)
+    .routes = [] { return std::vector{mqtt_endpoints()}; },
+#endif
     // A member answers the claims of client IDs that others make, even without a port of its own.
-    .is_wanted =
-        [](const ApplicationOptions& options) {
-            return !options.config.protocol("mqtt").listeners.empty() ||
-                   wants_cluster(options.config);
-        },
+        .is_wanted =
+            [](const ApplicationOptions& options) {
+                return !options.config.protocol("mqtt").listeners.empty() ||
+                       wants_cluster(options.config);
+            },
 #ifndef LEVERET_WITHOUT_MQTT
-    .make_service = make_mqtt_service,
+    .make_service = make_mqtt_service, .inner_lanes = 1,
 #endif
 };
 

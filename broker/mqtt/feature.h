@@ -7,5 +7,6 @@ namespace lvt::broker {
 
 extern const Feature kMqttFeature;
 std::unique_ptr<Service> make_mqtt_service(NodeContext& node);
+std::span<const Endpoint> mqtt_endpoints();
 
 }  // namespace lvt::broker

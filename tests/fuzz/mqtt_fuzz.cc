@@ -40,9 +40,24 @@ private:
 
     void claim(Bytes /*key*/, ClientAddress /*client*/, bool /*is_generated*/) override {
         is_claimed_ = true;
-        effects_.push_back(admission_of(kId));
+        notify(Notice::admitted);
     }
-    void release(Bytes /*key*/, ClientAddress /*client*/) override { is_claimed_ = false; }
+    void release(
+        Bytes /*key*/, ClientAddress /*client*/, std::optional<StoredWill> /*waiting*/) override {
+        is_claimed_ = false;
+    }
+    void store_will(Bytes /*key*/, ClientAddress /*client*/, StoredWill will) override {
+        const Bytes value = will.encode();
+        ASSERT(StoredWill::decode(value)->encode() == value);
+        notify(Notice::will_stored);
+    }
+    void cancel_will(Bytes /*key*/) override {}
+    void check_will(ClientAddress /*client*/) override { notify(Notice::will_confirmed); }
+    void check_group(Bytes /*key*/, ClientAddress /*client*/, Bytes /*filter*/) override {
+        notify(Notice::group_is_abandoned);
+    }
+    bool has_paused(Milliseconds /*since*/, Milliseconds /*now*/) const override { return false; }
+    void notify(Notice notice) { effects_.push_back(effect_of(kId, notice)); }
     std::optional<Bytes> mapped_vhost(ByteView /*parameter*/, ByteView /*name*/) const override {
         return std::nullopt;
     }
@@ -70,6 +85,9 @@ private:
     }
     void answer(const OpenVhost& /*open*/) { effects_.emplace_back(VhostOpened{kId}); }
     void answer(const CloseSession& /*close*/) { effects_.emplace_back(SessionClosed{kId}); }
+    void answer(const Lease& lease) {
+        effects_.emplace_back(Confirm{kId, lease.channel, false, lease.number, lease.number});
+    }
     void answer(const Cancel& cancel) {
         consumers_.erase(cancel.slot);
         reply(cancel.channel);
@@ -158,5 +176,8 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
     const lvt::Bytes output = MqttDriver().run(stream, 0);
     ASSERT(output == MqttDriver().run(stream, cut));
     check_mqtt_output(output);
+    // The entries of the session table come from the disk and from other nodes.
+    (void)StoredWill::decode(stream);
+    if (auto identities = PacketIdentities::decode(stream)) identities->release(cut);
     return 0;
 }

@@ -40,7 +40,7 @@ BROKER_SEES = {
     "logins": FEATURE | {"net", "core", "auth", "config"},
     "websocket": {"session", "core"},
     "stomp": FEATURE | {"session", "core", "auth", "config"},
-    "mqtt": FEATURE | {"session", "core", "auth", "config"},
+    "mqtt": FEATURE | {"management", "session", "core", "auth", "config"},
     "testkit": FEATURE | {"sqs", "links", "management", "net", "session", "core"},
     "amqp_client": {"net", "core"},
     "ctl": {"net", "core", "auth", "config", "amqp_client", "links"},

@@ -1,5 +1,6 @@
 #include "broker/mqtt/mapping/message_mapping.h"
 
+#include "broker/core/api/tables.h"
 #include "broker/mqtt/codec.h"
 #include "broker/mqtt/mapping/names.h"
 #include "protocol/amqp/properties.h"
@@ -15,8 +16,7 @@ namespace {
 
 constexpr ShortView kCorrelationHeader = "x-correlation-id";
 constexpr ShortView kResponseTopicHeader = "x-reply-to-topic";
-constexpr ShortView kRetainHeader = "x-mqtt-retain";
-constexpr ShortView kUniqueIdHeader = "x-mqtt-qos2-id";
+constexpr ShortView kTopicHeader = "x-mqtt-topic";
 constexpr ShortView kOriginHeader = "x-mqtt-origin";
 /// It has the properties in MQTT's wire form, if their AMQP form has lost something.
 constexpr ShortView kOriginalHeader = "x-mqtt-properties";
@@ -113,8 +113,6 @@ void append_translated(
     }
 }
 
-}  // namespace
-
 std::optional<std::uint64_t> expiration_ms_of(const PublishPacket& packet) {
     const auto seconds = packet.properties.number(PropertyId::message_expiry);
     if (!seconds) return std::nullopt;
@@ -125,8 +123,9 @@ Bytes amqp_properties_of(
     const PublishPacket& packet, const MappingOptions& options, const MqttConfig& config,
     Milliseconds now) {
     const std::uint8_t mode = packet.qos == 0 ? 1 : amqp::kPersistent;
+    const bool loses_dots = has_ambiguous_dots(packet.topic, config);
     if (packet.properties.bytes().empty() && !packet.retain && options.unique_id == 0 &&
-        options.origin.empty() && !options.keeps_original)
+        !loses_dots && options.origin.empty() && !options.keeps_original)
         return {amqp::property::kDeliveryMode >> 8, 0, static_cast<char>(mode)};
     AmqpForm form;
     form.properties.set_delivery_mode(mode);
@@ -147,9 +146,21 @@ Bytes amqp_properties_of(
     if (options.unique_id != 0)
         headers.add_long(kUniqueIdHeader, static_cast<std::int64_t>(options.unique_id));
     if (!options.origin.empty()) headers.add_string(kOriginHeader, options.origin);
+    if (loses_dots) headers.add_string(kTopicHeader, packet.topic);
     if (keeps_original) headers.add_value(kOriginalHeader, {'x', original});
     if (!headers.empty()) form.properties.set_headers(headers);
     return form.properties.build();
+}
+
+}  // namespace
+
+MessagePtr message_of(
+    MessagePool& pool, const PublishPacket& packet, ShortView exchange, ShortView key,
+    const MappingOptions& options, const MqttConfig& config, Milliseconds now) {
+    const Bytes properties = amqp_properties_of(packet, options, config, now);
+    MessageParts parts{exchange, key, properties, packet.payload.size(), 0, packet.qos > 0};
+    if (!packet.properties.bytes().empty()) parts.expiration_ms = expiration_ms_of(packet);
+    return MessageBuilder::build(pool, parts, packet.payload);
 }
 
 MessageTraits traits_of(const Message& message) {
@@ -163,12 +174,21 @@ MessageTraits traits_of(const Message& message) {
     out.qos = all.delivery_mode() == amqp::kPersistent ? 1 : 0;
     for (const auto& [name, value] : amqp::TableView(all.headers().value_or(""))) {
         if (name == ByteView(kRetainHeader)) out.retain = value.boolean().value_or(false);
+        if (name == ByteView(kTopicHeader)) out.dotted_topic = value.string().value_or("");
         if (name == ByteView(kOriginHeader)) out.origin = value.string().value_or("");
         if (name == ByteView(kUniqueIdHeader))
             out.unique_id = static_cast<std::uint64_t>(value.integer().value_or(0));
     }
     if (out.unique_id != 0) out.qos = 2;
     return out;
+}
+
+ByteView published_topic(
+    const Message& message, const MessageTraits& traits, const MqttConfig& config) {
+    if (traits.dotted_topic.empty()) return {};
+    const std::optional<ShortText> key = ShortText::key_of(traits.dotted_topic, config);
+    const bool is_its_key = key && ByteView(key->view()) == ByteView(message.routing_key());
+    return is_its_key ? traits.dotted_topic : ByteView();
 }
 
 void append_mqtt_properties(

@@ -5,6 +5,7 @@
 #include "broker/core/message/message.h"
 #include "broker/mqtt/codec.h"
 #include "broker/mqtt/mqtt_config.h"
+#include "protocol/base/random.h"
 
 namespace lvt::broker::mqtt {
 
@@ -21,6 +22,8 @@ struct MessageTraits {
     std::uint64_t unique_id = 0;
     /// This is the publisher's client ID, if that client has a subscription with No Local.
     ByteView origin = {};
+    /// This is the published topic, if the routing key does not tell its dots from its slashes.
+    ByteView dotted_topic = {};
 };
 
 struct MappingOptions {
@@ -30,14 +33,20 @@ struct MappingOptions {
     bool keeps_original = false;
 };
 
-/// Returns AMQP's properties in wire form. `now` is the wall clock.
-[[nodiscard]] Bytes amqp_properties_of(
-    const PublishPacket& packet, const MappingOptions& options, const MqttConfig& config,
-    Milliseconds now);
-[[nodiscard]] std::optional<std::uint64_t> expiration_ms_of(const PublishPacket& packet);
+/// Returns the packet as a message for the exchange and key. `now` is the wall clock.
+[[nodiscard]] MessagePtr message_of(
+    MessagePool& pool, const PublishPacket& packet, ShortView exchange, ShortView key,
+    const MappingOptions& options, const MqttConfig& config, Milliseconds now);
+/// Returns a value for MappingOptions::unique_id that no repeat of the packet would have.
+[[nodiscard]] inline std::uint64_t random_unique_id(Random& random) {
+    return random.next() >> 1 | 1;
+}
 
 /// The result refers to the message.
 [[nodiscard]] MessageTraits traits_of(const Message& message);
+/// Returns the message's dotted topic, unless it has none or has been routed under another key.
+[[nodiscard]] ByteView published_topic(
+    const Message& message, const MessageTraits& traits, const MqttConfig& config);
 /// Appends the properties of MQTT 5. `now` is the wall clock.
 void append_mqtt_properties(
     Bytes& out, const Message& message, const MqttConfig& config, Milliseconds now);

@@ -1,6 +1,7 @@
 #include "broker/mqtt/mapping/names.h"
 
 #include "broker/core/api/tables.h"
+#include "broker/mqtt/codec.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -66,6 +67,28 @@ Bytes canonical_filter(ByteView filter, const MqttConfig& config) {
     const bool keeps_first = config.sparkplug && is_sparkplug(filter, ".");
     std::replace(out.begin() + (keeps_first ? kSparkplugDotAt + 1 : 0), out.end(), '.', '/');
     return out;
+}
+
+Bytes canonical_subscription(ByteView filter, const MqttConfig& config) {
+    const TopicFilter parts = *parse_filter(filter);
+    const ByteView prefix = filter.substr(0, filter.size() - parts.filter.size());
+    return Bytes(prefix) + canonical_filter(parts.filter, config);
+}
+
+bool has_ambiguous_dots(ByteView topic, const MqttConfig& config) {
+    const bool keeps_first = config.sparkplug && is_sparkplug(topic, ".");
+    return !config.preserves_dots &&
+           topic.find('.', keeps_first ? kSparkplugDotAt + 1 : 0) != ByteView::npos;
+}
+
+Bytes binding_key_of(ByteView filter, const MqttConfig& config) {
+    return Bytes(ShortText::key_of(parse_filter(filter)->filter, config)->view());
+}
+
+bool has_binding_key(ByteView filter, const MqttConfig& config) {
+    // A translation can make "$share.a" invalid, and the name of a group is limited like a topic.
+    const std::optional<TopicFilter> parts = parse_filter(filter);
+    return parts && ShortView::of(parts->group) && ShortText::key_of(parts->filter, config);
 }
 
 Bytes digest_of(ByteView text) {

@@ -25,6 +25,14 @@ private:
 
 /// Returns the filter in the form that matches the results of ShortText::topic_of().
 [[nodiscard]] Bytes canonical_filter(ByteView filter, const MqttConfig& config);
+/// Does the same for a valid filter that may be shared, and leaves the name of its group alone.
+[[nodiscard]] Bytes canonical_subscription(ByteView filter, const MqttConfig& config);
+
+/// Returns true if the topic or filter has the same routing key as one with a slash for a dot.
+[[nodiscard]] bool has_ambiguous_dots(ByteView topic, const MqttConfig& config);
+/// Requires a valid filter, which may be shared, that is short enough.
+[[nodiscard]] Bytes binding_key_of(ByteView filter, const MqttConfig& config);
+[[nodiscard]] bool has_binding_key(ByteView filter, const MqttConfig& config);
 
 /// Returns the SHA-256 of the text in hexadecimal.
 [[nodiscard]] Bytes digest_of(ByteView text);
@@ -33,5 +41,19 @@ private:
 [[nodiscard]] Bytes session_queue_name(ByteView client_id, std::uint8_t qos);
 [[nodiscard]] Bytes shared_queue_name(ByteView group, ByteView filter);
 [[nodiscard]] Bytes will_queue_name(ByteView client_id);
+
+/// A client ID in its virtual host.
+struct ClientName {
+    /// Reverses key().
+    static ClientName of(ByteView key) {
+        const std::size_t end = key.find('\0');
+        return {Bytes(key.substr(0, end)), Bytes(key.substr(end + 1))};
+    }
+    /// A client ID has no null character.
+    Bytes key() const { return id + '\0' + vhost; }
+
+    Bytes id;
+    Bytes vhost;
+};
 
 }  // namespace lvt::broker::mqtt

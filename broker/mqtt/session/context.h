@@ -4,13 +4,16 @@
 #include "broker/mqtt/codec.h"
 #include "broker/mqtt/mqtt_config.h"
 #include "broker/mqtt/session/core_link.h"
+#include "broker/mqtt/session/host.h"
 #include "broker/session/socket_session.h"
 
 namespace lvt::broker::mqtt {
 
 struct Context : SocketContext {
-    Context(SessionParts parts, const MqttConfig& settings)
-        : SocketContext(std::move(parts), settings.login_timeout), config(settings) {}
+    Context(SessionParts parts, const MqttConfig& settings, Host& node)
+        : SocketContext(std::move(parts), settings.login_timeout), config(settings), host(node) {}
+
+    ClientAddress address() const { return {lane, core.id()}; }
 
     /// Ends the connection after the current event. The first failure counts.
     void fail(Reason reason, Bytes text);
@@ -21,11 +24,17 @@ struct Context : SocketContext {
     void store(ByteView key, ByteView value, std::function<void()> done);
 
     const MqttConfig& config;
+    Host& host;
     CoreLink link{core};
     Bytes client_id;
+    /// It is empty unless the session has a claim at its host.
+    Bytes claimed_key;
     Version version = Version::v3_1_1;
     /// The session has durable queues, and entries in the session table.
     bool is_stored = false;
+    /// The table rejects this connection's writes once a connection with a later epoch has the
+    /// session. It is 0 outside a cluster, where no older connection remains.
+    std::uint64_t epoch = 0;
     /// A packet waits for the core, and the following input waits for that packet.
     bool is_busy = false;
     std::unique_ptr<Failure> failure;

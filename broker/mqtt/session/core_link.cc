@@ -34,6 +34,11 @@ void CoreLink::store(MessagePtr message, std::function<void(bool)> done) {
     if (done) stores_.emplace(seqno, std::move(done));
 }
 
+void CoreLink::confirm_acks(std::function<void(bool)> done) {
+    submit(kConsumeChannel, Lease{core_.id(), kConsumeChannel, ++last_seqno_, {}});
+    stores_.emplace(last_seqno_, std::move(done));
+}
+
 CoreLink::Done CoreLink::take_request(ChannelId channel) {
     const auto found = std::ranges::find(requests_, channel, &Request::channel);
     if (found == requests_.end()) return nullptr;
@@ -43,6 +48,8 @@ CoreLink::Done CoreLink::take_request(ChannelId channel) {
 }
 
 void CoreLink::on_reply(const Reply& reply) {
+    if (const auto* const declared = std::get_if<amqp::QueueDeclareOk>(reply.method.get()))
+        declared_messages_ = declared->message_count;
     if (const Done done = take_request(reply.channel)) done(nullptr);
 }
 

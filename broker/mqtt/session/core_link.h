@@ -37,6 +37,10 @@ public:
     }
     /// Publishes on kConsumeChannel. `done` learns whether the message is stored.
     void store(MessagePtr message, std::function<void(bool)> done);
+    /// `done` learns whether all earlier acknowledgements are durable.
+    void confirm_acks(std::function<void(bool)> done);
+    /// Returns the number of ready messages in the last queue.declare-ok.
+    std::uint32_t declared_messages() const { return declared_messages_; }
 
     /// Closes kTopologyChannel, whose memory an idle client should not hold.
     void close_idle_channel() {
@@ -66,6 +70,7 @@ private:
 
     CoreClient& core_;
     std::vector<Request> requests_;
+    std::uint32_t declared_messages_ = 0;
     std::uint64_t last_seqno_ = 0;
     std::map<std::uint64_t, std::function<void(bool)>> stores_;
 };

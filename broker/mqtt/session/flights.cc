@@ -49,6 +49,11 @@ std::optional<StoredDelivery> Flights::take_earlier(const Message& message) {
 
 std::vector<StoredDelivery> Flights::take_all_earlier() { return std::exchange(earlier_, {}); }
 
+bool Flights::has_earlier_of_qos_2() const {
+    return std::ranges::any_of(
+        earlier_, [](const StoredDelivery& one) { return one.qos == 2 && !one.is_released; });
+}
+
 bool Flights::is_earlier(PacketId id) const {
     return std::ranges::count(earlier_, id, &StoredDelivery::id) > 0;
 }

@@ -41,6 +41,7 @@ public:
     std::optional<StoredDelivery> take_earlier(const Message& message);
     std::vector<StoredDelivery> take_all_earlier();
     bool has_earlier() const { return !earlier_.empty(); }
+    bool has_earlier_of_qos_2() const;
     bool is_earlier(PacketId id) const;
     bool has_earlier_of(std::uint64_t fingerprint) const;
 

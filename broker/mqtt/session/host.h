@@ -2,17 +2,56 @@
 #pragma once
 
 #include "broker/core/api/effect.h"
-#include "broker/mqtt/client_registry.h"
+#include "broker/core/api/turn.h"
+#include "broker/mqtt/session/stored_will.h"
 
 namespace lvt::broker::mqtt {
 
-/// Any lane's thread may call it.
+struct ClientAddress {
+    LaneIndex lane = 0;
+    SessionId session;
+
+    bool operator==(const ClientAddress&) const = default;
+};
+
+/// What a host tells a session.
+enum class Notice : std::uint8_t {
+    admitted,
+    /// Another connection claims the client ID.
+    evicted,
+    will_stored,
+    will_not_stored,
+    /// No newer connection has the client ID, so the session publishes its will.
+    will_confirmed,
+    /// The session must leave its will to the stored record.
+    will_in_doubt,
+    /// The cluster has given this node up for a while, and may have published the will.
+    node_was_lost,
+    exchange_recreated,
+    group_is_kept,
+    /// No persistent session is a member of the shared subscription.
+    group_is_abandoned,
+};
+
+/// Any lane's thread may call it. A key is that of a ClientName.
 class Host {
 public:
-    /// Claims a key in the ClientRegistry, which answers with the effects below. Other nodes are
-    /// not asked about a generated client ID.
+    /// The answer is `admitted` or `evicted`. Other nodes are not asked about a generated client ID.
     virtual void claim(Bytes key, ClientAddress client, bool is_generated) = 0;
-    virtual void release(Bytes key, ClientAddress client) = 0;
+    /// Ends the claim, and erases the client's stored will. If that is `waiting`, the record stays,
+    /// and is published after the will's delay unless a newer connection has replaced it.
+    virtual void release(Bytes key, ClientAddress client, std::optional<StoredWill> waiting) = 0;
+    /// Replaces the will of an earlier connection. The answer is `will_stored` or `will_not_stored`.
+    virtual void store_will(Bytes key, ClientAddress client, StoredWill will) = 0;
+    /// Erases the will of an earlier connection, if there is one.
+    virtual void cancel_will(Bytes key) = 0;
+    /// The answer is `will_confirmed` or `will_in_doubt`.
+    virtual void check_will(ClientAddress client) = 0;
+    /// The answer is `group_is_kept` or `group_is_abandoned`.
+    virtual void check_group(Bytes key, ClientAddress client, Bytes filter) = 0;
+    /// Returns true if the process has stood still for so long that other nodes may have admitted
+    /// a client without its answer. Both times are monotonic.
+    virtual bool has_paused(Milliseconds since, Milliseconds now) const = 0;
     /// Looks a name up in a global parameter that maps names to virtual hosts.
     virtual std::optional<Bytes> mapped_vhost(ByteView parameter, ByteView name) const = 0;
     virtual bool is_clustered() const = 0;
@@ -24,12 +63,9 @@ protected:
 inline constexpr ByteView kVhostsByPort = "mqtt_port_to_vhost_mapping";
 inline constexpr ByteView kVhostsByCertificate = "mqtt_default_vhosts";
 
-/// The core sends neither of these two effects to an MQTT session.
-inline LaneEffect admission_of(SessionId session) {
-    return Reply{session, ChannelId(0), std::make_unique<amqp::Method>(amqp::ConnectionOpenOk{})};
-}
-inline LaneEffect eviction_of(SessionId session) {
-    return Reply{session, ChannelId(0), std::make_unique<amqp::Method>(amqp::ConnectionClose{})};
+/// A notice travels as a confirm of channel 0, which the core never sends.
+inline LaneEffect effect_of(SessionId session, Notice notice) {
+    return Confirm{session, ChannelId(0), false, static_cast<std::uint64_t>(notice), 0};
 }
 
 }  // namespace lvt::broker::mqtt

@@ -3,7 +3,6 @@
 #include "broker/core/api/tables.h"
 #include "broker/mqtt/codec.h"
 #include "broker/mqtt/mapping/names.h"
-#include "broker/mqtt/session/stored_session.h"
 
 #include <algorithm>
 
@@ -12,16 +11,20 @@ namespace {
 
 /// A connection remembers this many permitted routing keys, and then starts again.
 constexpr std::size_t kPermittedKeysMax = 256;
+/// Identities start anew above this many runs when no publish is open, and in any case at eight
+/// times as many.
+constexpr std::size_t kIdentityRunsMax = 128;
 
 }  // namespace
 
-KeptPublish::KeptPublish(const PublishPacket& from, PacketType type)
+KeptPublish::KeptPublish(const PublishPacket& from)
     : packet(from), bytes_(Bytes(from.topic).append(from.payload).append(from.properties.bytes())) {
     const ByteView all = bytes_;
     packet.topic = all.substr(0, from.topic.size());
     packet.payload = all.substr(from.topic.size(), from.payload.size());
-    packet.properties = Properties::of(all.substr(from.topic.size() + from.payload.size()), type)
-                            .value_or(Properties());
+    packet.properties =
+        Properties::of(all.substr(from.topic.size() + from.payload.size()), PacketType::publish)
+            .value_or(Properties());
 }
 
 Inbox::Extras& Inbox::extras() {
@@ -29,8 +32,11 @@ Inbox::Extras& Inbox::extras() {
     return *extras_;
 }
 
-void Inbox::restore(const std::vector<PacketId>& ids) {
-    if (!ids.empty()) extras().received.insert(ids.begin(), ids.end());
+void Inbox::restore(const StoredSession& stored) {
+    for (const PacketId id : stored.incoming) extras().received.insert(id);
+    if (!stored.identities) return;
+    extras().identities = stored.identities;
+    extras().stores_identities = true;
 }
 
 bool Inbox::resolve_alias(PublishPacket& packet) {
@@ -63,7 +69,7 @@ void Inbox::on_publish(PublishPacket packet) {
 /// A denied publish would close the channel, and the publishes behind it would be lost.
 void Inbox::check_permission(const PublishPacket& packet, ShortView key) {
     context_.is_busy = true;
-    auto kept = std::make_shared<KeptPublish>(packet, PacketType::publish);
+    auto kept = std::make_shared<KeptPublish>(packet);
     context_.link.may_publish(
         context_.config.exchange, key, [this, kept, key = Bytes(key)](bool may) {
             context_.is_busy = false;
@@ -89,8 +95,10 @@ void Inbox::accept(const PublishPacket& packet, ShortView key) {
     if (context_.version == Version::v5 && received.size() >= kReceiveMax &&
         !received.contains(packet.id))
         return context_.fail(Reason::receive_maximum_exceeded, "too many publishes await PUBREL");
+    if (context_.is_stored && !prepare_identities(packet, key)) return;
     if (received.insert(packet.id).second) publish(packet, key, true);
-    if (context_.is_stored && is_clustered_) return then(Step::record, packet.id);
+    // In a cluster, two publishes share no commit.
+    if (context_.is_stored && context_.host.is_clustered()) return then(Step::record, packet.id);
     // A single node writes the ID in the message's commit.
     if (context_.is_stored)
         submit(
@@ -98,7 +106,41 @@ void Inbox::accept(const PublishPacket& packet, ShortView key) {
     then(Step::pubrec, packet.id);
 }
 
+bool Inbox::prepare_identities(const PublishPacket& packet, ShortView key) {
+    Extras& own = extras();
+    if (own.identities) {
+        // A packet that is open, or is being repeated, must keep its identity.
+        const std::size_t runs = own.identities->runs();
+        if (runs <= kIdentityRunsMax || packet.duplicate) return true;
+        if (runs <= 8 * kIdentityRunsMax && has_unrecorded_publishes()) return true;
+    }
+    own.identities.emplace(context_.random.next());
+    own.stores_identities |= context_.host.is_clustered();
+    if (!own.stores_identities) return true;
+    context_.is_busy = true;
+    const auto go_on = [this, kept = std::make_shared<KeptPublish>(packet), key = Bytes(key)] {
+        context_.is_busy = false;
+        accept(kept->packet, ShortView::asserted(key));
+    };
+    context_.store(StoredSession::kIdentitiesKey, identities_value(), go_on);
+    return false;
+}
+
+Bytes Inbox::identities_value() {
+    return Bytes(StoredSession::kMarker) + extras().identities->encode();
+}
+
+void Inbox::store_identities(bool is_confirmed) {
+    if (extras().stores_identities)
+        submit(context_.entry(StoredSession::kIdentitiesKey, identities_value()), is_confirmed);
+}
+
 void Inbox::on_release(PacketId id) {
+    // An earlier connection may have erased the ID without storing its release.
+    if (std::optional<PacketIdentities>& identities = extras().identities) {
+        identities->release(id);
+        store_identities(true);
+    }
     if (extras().received.erase(id) == 0)
         return then(Step::pubcomp, id, Reason::packet_id_not_found);
     if (context_.is_stored) submit(context_.entry(StoredSession::incoming_key(id), {}), true);
@@ -119,19 +161,19 @@ void Inbox::submit_will(MessagePtr message) {
 
 MessagePtr Inbox::build(
     const PublishPacket& packet, ShortView exchange, ShortView key, MappingOptions options) {
-    if (packet.qos == 2) options.unique_id = context_.random.next() >> 1 | 1;
+    if (packet.qos == 2 && options.unique_id == 0)
+        options.unique_id = random_unique_id(context_.random);
     if (subscriptions_.has_no_local()) options.origin = context_.client_id;
-    const Bytes properties =
-        amqp_properties_of(packet, options, context_.config, context_.now.wall);
-    MessageParts parts{exchange, key, properties, packet.payload.size(), 0, packet.qos > 0};
-    if (!packet.properties.bytes().empty()) parts.expiration_ms = expiration_ms_of(packet);
-    return MessageBuilder::build(context_.pool, parts, packet.payload);
+    return message_of(
+        context_.pool, packet, exchange, key, options, context_.config, context_.now.wall);
 }
 
 void Inbox::publish(const PublishPacket& packet, ShortView key, bool is_confirmed) {
     const bool is_mandatory = is_confirmed && context_.version == Version::v5;
     const ShortView exchange = ShortView::asserted(context_.config.exchange);
-    submit(build(packet, exchange, key), is_confirmed, is_mandatory);
+    MappingOptions options;
+    if (packet.qos == 2 && context_.is_stored) options.unique_id = extras().identities->of(packet);
+    submit(build(packet, exchange, key, options), is_confirmed, is_mandatory);
     // The table checks no permission, but a denied publish closes the channel before this write.
     if (packet.retain) submit(build(packet, kRetainedTable, key), is_confirmed);
 }
@@ -149,6 +191,7 @@ void Inbox::then(Step step, PacketId id, Reason reason) {
         awaited_.push_back({last_seqno_, nullptr, id, step, reason, true});
     awaited_.back().step = step;
     awaited_.back().id = id;
+    awaited_.back().reason = std::max(awaited_.back().reason, reason);
     if (awaited_.front().is_done) send_answers();
 }
 
@@ -193,7 +236,7 @@ void Inbox::answer(const Awaited& one, Reason reason) {
         if (!is_failure(reason) && !extras().received.contains(one.id)) reason = kRejected;
         if (reason == kRejected) {
             extras().received.erase(one.id);
-            if (context_.is_stored) submit(context_.entry(key, {}), false);
+            if (context_.is_stored) forget_rejected(one.id);
         } else if (one.step == Step::record) {
             submit(context_.entry(key, StoredSession::kMarker), true);
             awaited_.back() = {last_seqno_, nullptr, one.id, Step::pubrec, reason};
@@ -204,6 +247,15 @@ void Inbox::answer(const Awaited& one, Reason reason) {
     if (reason == kRejected && (context_.version != Version::v5 || type == PacketType::pubcomp))
         return context_.fail(reason, "a queue or a table has rejected a message");
     if (!context_.failure) context_.answer(encode_ack(context_.version, type, one.id, reason));
+}
+
+void Inbox::forget_rejected(PacketId id) {
+    submit(context_.entry(StoredSession::incoming_key(id), {}), false);
+    if (!extras().identities) return;
+    // A reason code ends the exchange. Without one, the client sends the same packet again.
+    if (context_.version == Version::v5) extras().identities->release(id);
+    extras().stores_identities |= context_.version != Version::v5;
+    store_identities(false);
 }
 
 bool Inbox::has_unrecorded_publishes() const {

@@ -3,6 +3,7 @@
 
 #include "broker/mqtt/mapping/message_mapping.h"
 #include "broker/mqtt/session/context.h"
+#include "broker/mqtt/session/stored_session.h"
 #include "broker/mqtt/session/subscriptions.h"
 #include "protocol/base/ring.h"
 
@@ -13,7 +14,7 @@ namespace lvt::broker::mqtt {
 /// A PUBLISH that outlives its input. It cannot be moved, because `packet` refers to its members.
 class KeptPublish {
 public:
-    explicit KeptPublish(const PublishPacket& from, PacketType type);
+    explicit KeptPublish(const PublishPacket& from);
     KeptPublish(const KeptPublish&) = delete;
     KeptPublish& operator=(const KeptPublish&) = delete;
 
@@ -28,18 +29,18 @@ public:
     /// A client of MQTT 5 may have this many publishes of QoS 2 that it has not released.
     static constexpr std::uint16_t kReceiveMax = 4096;
 
-    /// Both arguments must outlive it. In a cluster, two publishes share no commit.
-    Inbox(Context& context, const Subscriptions& subscriptions, bool is_clustered)
-        : context_(context), subscriptions_(subscriptions), is_clustered_(is_clustered) {}
+    /// Both arguments must outlive it.
+    Inbox(Context& context, const Subscriptions& subscriptions)
+        : context_(context), subscriptions_(subscriptions) {}
 
-    /// Restores the IDs of the publishes that wait for PUBREL.
-    void restore(const std::vector<PacketId>& ids);
+    /// Restores the IDs of the publishes that wait for PUBREL, and the identities.
+    void restore(const StoredSession& stored);
     void on_publish(PublishPacket packet);
     void on_release(PacketId id);
     /// Requires a topic that has a routing key. No reply follows.
     void publish_will(const PublishPacket& will);
     void submit_will(MessagePtr message);
-    /// Returns a message for the exchange and key. `options` lack the unique ID and the origin.
+    /// Returns a message for the exchange and key. It completes the `options`.
     MessagePtr build(
         const PublishPacket& packet, ShortView exchange, ShortView key,
         MappingOptions options = {});
@@ -79,12 +80,20 @@ private:
         /// These publishes of QoS 2 wait for PUBREL.
         std::set<PacketId> received;
         std::set<Bytes, std::less<>> permitted_keys;
+        /// Only a persistent session has these. A single node stores them only after a rejection.
+        std::optional<PacketIdentities> identities;
+        bool stores_identities = false;
     };
 
     Extras& extras();
     bool resolve_alias(PublishPacket& packet);
     void check_permission(const PublishPacket& packet, ShortView key);
     void accept(const PublishPacket& packet, ShortView key);
+    /// Returns false if the packet waits until new identities are stored.
+    bool prepare_identities(const PublishPacket& packet, ShortView key);
+    Bytes identities_value();
+    void store_identities(bool is_confirmed);
+    void forget_rejected(PacketId id);
     void refuse(const PublishPacket& packet, Reason reason);
     void publish(const PublishPacket& packet, ShortView key, bool is_confirmed);
     void submit(MessagePtr message, bool is_confirmed, bool is_mandatory = false);
@@ -95,7 +104,6 @@ private:
 
     Context& context_;
     const Subscriptions& subscriptions_;
-    const bool is_clustered_;
     /// This is the worst outcome of the entries before the next step.
     Reason outcome_ = Reason::success;
     std::uint64_t last_seqno_ = 0;

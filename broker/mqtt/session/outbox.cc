@@ -133,12 +133,13 @@ bool Outbox::handle(const Deliver& delivery) {
     if (!message) return true;
     const ShortText topic = ShortText::topic_of(message->routing_key(), context_.config);
     const MessageTraits traits = traits_of(*message);
-    Grant grant = is_retained
-                      ? retained_.match(topic.view())
-                      : subscriptions_.match(
-                            delivery.slot, topic.view(), traits.origin == context_.client_id);
+    const ByteView dotted = published_topic(*message, traits, context_.config);
+    const bool is_own = traits.origin == context_.client_id;
+    Grant grant = is_retained ? retained_.match(topic.view(), dotted)
+                              : subscriptions_.match(delivery.slot, topic.view(), is_own, dotted);
     if (traits.retain && !is_retained) retained_.note_update(message);
-    PublishHead head{topic.view(), std::min(traits.qos, grant.qos)};
+    PublishHead head{
+        grant.keeps_dots ? dotted : ByteView(topic.view()), std::min(traits.qos, grant.qos)};
     head.retain = is_retained || (traits.retain && grant.keeps_retain);
     head.payload_size = message->body().size();
     if (context_.version == Version::v5) {
@@ -154,7 +155,7 @@ bool Outbox::handle(const Deliver& delivery) {
     }
     const std::uint64_t size = head.packet_size(context_.version);
     const bool is_sent =
-        grant.is_wanted && size <= packet_bytes_max_ && is_deliverable_topic(topic.view());
+        grant.is_wanted && size <= packet_bytes_max_ && is_deliverable_topic(head.topic);
     if (is_sent && head.qos > 0 && !flights_.has_room(window_)) return false;
     if (is_sent && head.qos > 0)
         head.id = is_repeated ? repeated_id(delivery, head) : flights_.unused_id();
@@ -193,6 +194,10 @@ PacketId Outbox::repeated_id(const Deliver& delivery, PublishHead& head) {
 void Outbox::release_earlier() {
     for (const StoredDelivery& one : flights_.take_all_earlier())
         if (one.qos == 2 && !one.is_released) release_unsent(one.id);
+}
+
+void Outbox::release_missing() {
+    if (pending_.empty() && !retained_.is_reading()) release_earlier();
 }
 
 void Outbox::release_unsent(PacketId id) {
@@ -287,10 +292,31 @@ void Outbox::settle(Flight& flight) {
 
 void Outbox::complete(Flight& flight) {
     settle(flight);
-    if (flight.qos == 2 && context_.is_stored)
-        context_.link.store(context_.entry(StoredSession::outgoing_key(flight.id), {}), nullptr);
-    flights_.erase(flight.id);
+    const PacketId id = flight.id;
+    const bool has_entry = flight.qos == 2 && context_.is_stored;
+    flights_.erase(id);
     is_stalled_ = false;
+    // In a cluster the ack may be in another log, and only the entry prevents a second delivery.
+    if (has_entry) context_.host.is_clustered() ? completed_.push_back(id) : erase_entry(id);
+}
+
+void Outbox::erase_entry(PacketId id) {
+    if (!flights_.find(id))
+        context_.link.store(context_.entry(StoredSession::outgoing_key(id), {}), nullptr);
+}
+
+void Outbox::erase_completed() {
+    if (confirming_ > 0 || completed_.empty()) return;
+    confirming_ = completed_.size();
+    context_.link.confirm_acks([this](bool are_durable) {
+        const auto end =
+            completed_.begin() + static_cast<std::ptrdiff_t>(std::exchange(confirming_, 0));
+        if (!are_durable)
+            return context_.fail(
+                Reason::unspecified_error, "a queue of the session is unavailable");
+        std::for_each(completed_.begin(), end, [this](PacketId id) { erase_entry(id); });
+        completed_.erase(completed_.begin(), end);
+    });
 }
 
 std::vector<SlotProgress> Outbox::close() {
@@ -306,6 +332,9 @@ std::vector<SlotProgress> Outbox::close() {
             flights_.unacknowledged(),
             has_stored_unacknowledged_);
         store(StoredSession::kReadsKey, retained_.incomplete(), has_stored_reads_);
+        // After a failure, the next connection completes these deliveries again.
+        if (context_.failure->reason == Reason::success)
+            for (const PacketId id : completed_) erase_entry(id);
     }
     std::vector<SlotProgress> progress;
     for (ConsumerSlot slot = kQos1Slot; slot < consumers_.size(); ++slot)

@@ -34,9 +34,17 @@ public:
     bool skip(const Deliver& delivery);
     void on_ack(const AckPacket& ack);
 
+    /// Returns true if the client waits for a message of QoS 2 from an earlier connection.
+    bool awaits_earlier() const { return flights_.has_earlier_of_qos_2(); }
+    /// Requires that the session's queue has no ready messages. Completes the earlier deliveries that
+    /// have not come again, unless some may still be on their way.
+    void release_missing();
+
     bool can_send() const;
     /// Encodes deliveries as far as the client's window and the output allow.
     void send();
+    /// Erases the entries of completed deliveries once their queues have committed the acks.
+    void erase_completed();
     /// Stores what the client has not acknowledged, and returns the progress for CloseSession.
     std::vector<SlotProgress> close();
 
@@ -65,6 +73,7 @@ private:
     void release(Flight& flight);
     void settle(Flight& flight);
     void complete(Flight& flight);
+    void erase_entry(PacketId id);
     void drop(const Deliver& delivery);
 
     Context& context_;
@@ -75,6 +84,9 @@ private:
     PendingDeliveries& pending_ = context_.core.pending();
     Flights flights_;
     Ring<Delayed> delayed_;
+    /// The entries of these deliveries are yet to be erased. The first `confirming_` wait for a confirm.
+    std::vector<PacketId> completed_;
+    std::size_t confirming_ = 0;
     std::size_t delayed_bytes_ = 0;
     std::uint32_t packet_bytes_max_ = UINT32_MAX;
     std::uint16_t window_ = 1;

@@ -94,11 +94,12 @@ std::vector<StoredRead> RetainedReads::incomplete() const {
     return out;
 }
 
-Grant RetainedReads::match(ByteView topic) const {
+Grant RetainedReads::match(ByteView topic, ByteView dotted_topic) const {
     Grant grant;
     const Bytes& filter = reads_->filters.front().filter;
     const Subscription* const subscription = subscriptions_.find(filter);
     if (subscription && matches(filter, topic)) grant.add(subscription->options);
+    grant.keeps_dots = subscriptions_.matches_as_written(filter, dotted_topic);
     return grant;
 }
 

@@ -26,7 +26,8 @@ public:
     /// Returns the message to send for a delivery of the table, or null. The result is valid until
     /// the next call of any function.
     const MessagePtr& value_of(const MessagePtr& entry);
-    Grant match(ByteView topic) const;
+    Grant match(ByteView topic, ByteView dotted_topic) const;
+    bool is_reading() const { return reads_ != nullptr; }
     /// Notes a live message with the retain flag. In a cluster it can overtake the table's older
     /// value, which the client must not get afterwards.
     void note_update(const MessagePtr& message);

@@ -1,4 +1,4 @@
-// These parts of Session handle input, effects, timers and the end of a connection.
+// These parts of Session handle input, effects and timers.
 #include "broker/mqtt/session/session.h"
 
 #include "broker/auth/access.h"
@@ -13,22 +13,22 @@ namespace {
 
 /// Less buffered input than this does not count in the BodyBudget.
 constexpr std::size_t kUnchargedInputBytes = 4096;
-constexpr Milliseconds kOversizeLinger{1'000};
-constexpr Milliseconds kDrainTimeout{10'000};
+constexpr std::size_t kLookAheadBytesMax = std::size_t{1024} * 1024;
+constexpr Milliseconds kSearchInterval{1'000};
+/// The core may send no more confirms after it has ended the session, and a stop is waiting.
+constexpr Milliseconds kDismissalTimeout{1'000};
 
 }  // namespace
 
 Session::Session(SessionParts parts, const MqttConfig& config, Host& host)
-    : SocketSession(context_),
-      context_(std::move(parts), config),
-      host_(host),
-      inbox_(context_, subscriptions_, host.is_clustered()) {}
+    : SocketSession(context_), context_(std::move(parts), config, host) {}
 
 // Input.
 
 void Session::take_input(ByteView input) {
     last_received_ = context_.now.monotonic;
     if (state_ > State::running) return;
+    verify_after_pause();
     if (input_.empty()) {
         input_ = read_packets(input);
     } else {
@@ -36,6 +36,34 @@ void Session::take_input(ByteView input) {
         read_buffered();
     }
     finish_event();
+}
+
+bool Session::accepts_input() const {
+    if (!looks_ahead()) return takes_packets() && !is_throttled_ && !inbox_.is_full();
+    // The end of the socket would discard the publishes before a DISCONNECT.
+    return state_ == State::running && !has_waiting_disconnect_ &&
+           input_.size() < kLookAheadBytesMax;
+}
+
+void Session::scan_for_disconnect() {
+    while (scanned_bytes_ < input_.size() && !has_waiting_disconnect_) {
+        const auto header = read_fixed_header(ByteView(input_).substr(scanned_bytes_));
+        if (!header || header->header_size == 0) return;
+        has_waiting_disconnect_ = header->type == PacketType::disconnect;
+        scanned_bytes_ += header->packet_size();
+    }
+}
+
+void Session::verify_after_pause() {
+    const Milliseconds now = context_.now.monotonic;
+    if (context_.epoch == 0 || state_ != State::running || context_.is_busy ||
+        !context_.host.has_paused(verified_at_, now))
+        return;
+    context_.is_busy = true;
+    queues_.verify_epoch([this, now] {
+        verified_at_ = now;
+        context_.is_busy = false;
+    });
 }
 
 std::size_t Session::packet_bytes_max() const {
@@ -75,10 +103,18 @@ ByteView Session::read_packets(ByteView input) {
 
 void Session::read_buffered() {
     const ByteView rest = read_packets(input_);
-    if (rest.size() < input_.size()) Bytes(rest).swap(input_);
+    if (rest.size() == input_.size()) return;
+    Bytes(rest).swap(input_);
+    scanned_bytes_ = 0;
+    has_waiting_disconnect_ = false;
 }
 
 void Session::finish_event() {
+    if (needs_rebinding_ && may_deliver()) {
+        needs_rebinding_ = false;
+        queues_.rebind();
+    }
+    if (looks_ahead()) scan_for_disconnect();
     if (has_waiting_input_ && takes_packets()) {
         last_received_ = context_.now.monotonic;
         read_buffered();
@@ -89,7 +125,7 @@ void Session::finish_event() {
         context_.output.clear();
         lingers_ = false;
     }
-    if (state_ == State::draining && !inbox_.has_unrecorded_publishes()) close_in_core();
+    if (state_ == State::draining && !awaits_answers()) close_in_core();
     if (state_ > State::running) Bytes().swap(input_);
     context_.bodies.set(input_.size() < kUnchargedInputBytes ? 0 : input_.size());
 }
@@ -144,7 +180,9 @@ void Session::take_effect(const LaneEffect& effect) {
 }
 
 void Session::apply(const Confirm& confirm) {
-    if (confirm.channel == kPublishChannel)
+    if (confirm.channel == ChannelId(0))
+        on_notice(static_cast<Notice>(confirm.first));
+    else if (confirm.channel == kPublishChannel)
         inbox_.on_confirm(confirm);
     else if (state_ <= State::running)
         context_.link.on_confirm(confirm);
@@ -152,12 +190,48 @@ void Session::apply(const Confirm& confirm) {
 
 void Session::apply(const Reply& reply) {
     if (state_ > State::running) return;
-    if (state_ == State::opening && reply.channel != ChannelId(0)) renew_deadline();
-    if (reply.channel != ChannelId(0)) return context_.link.on_reply(reply);
-    if (std::holds_alternative<amqp::ConnectionClose>(*reply.method))
-        context_.fail(Reason::session_taken_over, "another connection has the same client ID");
-    else if (state_ == State::claiming)
-        open();
+    if (state_ == State::opening) renew_deadline();
+    context_.link.on_reply(reply);
+}
+
+void Session::apply(const Throttle& throttle) {
+    last_received_ = context_.now.monotonic;
+    // The session applies the throttle in accepts_input(), because of looks_ahead().
+    is_throttled_ = throttle.on;
+    context_.core.observe(Throttle{throttle.session, false});
+}
+
+void Session::on_notice(Notice notice) {
+    switch (notice) {
+        case Notice::admitted:
+            if (state_ == State::claiming) open();
+            return;
+        case Notice::evicted:
+            return context_.fail(
+                Reason::session_taken_over, "another connection has the same client ID");
+        case Notice::will_stored:
+        case Notice::will_not_stored:
+            if (will_) will_->is_stored = notice == Notice::will_stored;
+            if (state_ == State::storing_will) accept();
+            return;
+        case Notice::will_confirmed:
+            will_check_ = WillCheck::confirmed;
+            return;
+        case Notice::will_in_doubt:
+            will_check_ = WillCheck::in_doubt;
+            return;
+        case Notice::node_was_lost:
+            return context_.fail(
+                Reason::unspecified_error,
+                "the cluster had lost this node, so the will is published");
+        case Notice::exchange_recreated:
+            needs_rebinding_ = true;
+            return;
+        case Notice::group_is_kept:
+        case Notice::group_is_abandoned:
+            if (state_ == State::running) queues_.on_group(notice == Notice::group_is_abandoned);
+            return;
+    }
 }
 
 void Session::apply(const ChannelFailed& failed) {
@@ -180,8 +254,9 @@ void Session::apply(const SessionFailed& failed) {
     if (state_ == State::logging_in) return refuse_vhost(*failed.error);
     context_.fail(*failed.error);
     if (state_ <= State::running) report_failure();
-    // The core may send no more confirms.
-    if (state_ == State::draining) close_in_core();
+    if (state_ != State::draining) return;
+    if (failed.error->code != amqp::ReplyCode::connection_forced) return close_in_core();
+    context_.deadline = context_.now.monotonic + kDismissalTimeout;
 }
 
 void Session::apply(const ConsumerCancelled& /*cancelled*/) {
@@ -197,7 +272,10 @@ void Session::flush() {
         return finish_event();
     }
     if (may_deliver()) {
+        outbox_.erase_completed();
         outbox_.send();
+        if (!next_search_ && outbox_.awaits_earlier())
+            next_search_ = context_.now.monotonic + kSearchInterval;
         context_.link.close_idle_channel();
     }
 }
@@ -219,6 +297,12 @@ void Session::on_deadline() {
     finish_event();
 }
 
+void Session::on_tick() {
+    if (!next_search_ || context_.now.monotonic < *next_search_) return;
+    next_search_.reset();
+    if (may_deliver() && outbox_.awaits_earlier()) queues_.find_missing_deliveries();
+}
+
 void Session::check_keep_alive() {
     const Milliseconds now = context_.now.monotonic;
     // Silence means nothing while the broker has its own reason not to read.
@@ -227,70 +311,6 @@ void Session::check_keep_alive() {
     context_.deadline = last_received_ + Milliseconds(keep_alive_s_ * 1500);
     if (*context_.deadline <= now)
         context_.fail(Reason::keep_alive_timeout, "the keep-alive has timed out");
-}
-
-// Ends.
-
-void Session::close_with(ChannelId /*channel*/, const amqp::AmqpError& error) {
-    context_.fail(error);
-    finish_event();
-}
-
-void Session::cancel_consumer(ChannelId /*channel*/, const Bytes& /*tag*/) {
-    apply(ConsumerCancelled{});
-    finish_event();
-}
-
-void Session::report_failure() {
-    const auto& [reason, text] = *context_.failure;
-    const bool is_orderly =
-        reason == Reason::session_taken_over || reason == Reason::server_shutting_down;
-    log(is_orderly ? LogLevel::info : LogLevel::warning, text);
-    context_.report_error(ChannelId(0), amqp_error_of(*context_.failure));
-    Milliseconds linger = reason == Reason::packet_too_large ? kOversizeLinger : Milliseconds(0);
-    if (state_ == State::running) {
-        context_.answer(encode_disconnect(context_.version, reason));
-    } else {
-        context_.answer(encode_connack(context_.version, connack_reason(reason)));
-        // A connection gets one attempt, and holds its admission for the delay, as in AMQP.
-        if (state_ == State::logging_in && reason == Reason::bad_credentials)
-            linger = context_.options.login_failure_delay;
-    }
-    end(linger);
-}
-
-void Session::on_disconnect() {
-    has_lost_socket_ = true;
-    if (state_ < State::running) end();
-    if (state_ == State::running) context_.deadline = context_.now.monotonic + kDrainTimeout;
-    finish_event();
-    if (state_ == State::ended) context_.deadline.reset();
-}
-
-void Session::end(Milliseconds linger) {
-    if (state_ != State::running) will_.reset();
-    // The inbox sends nothing after a failure, and nothing may follow a DISCONNECT.
-    context_.fail(Reason::success, {});
-    state_ = State::draining;
-    context_.deadline = context_.now.monotonic + kDrainTimeout;
-    if (inbox_.has_unrecorded_publishes()) return;
-    close_in_core();
-    lingers_ = linger > Milliseconds(0);
-    if (lingers_) context_.deadline = context_.now.monotonic + linger;
-}
-
-void Session::close_in_core() {
-    state_ = State::ended;
-    context_.deadline = context_.now.monotonic + context_.options.close_timeout;
-    if (!context_.core.is_active()) return;
-    if (will_) will_->publish(context_, inbox_, queues_.expiry_s());
-    queues_.close();
-    context_.core.close(outbox_.close());
-}
-
-void Session::on_closed_in_core() {
-    if (claimed_key_.empty()) return;
-    host_.release(std::exchange(claimed_key_, {}), {context_.lane, context_.core.id()});
 }
 
 void Session::log(LogLevel level, ByteView text) const {

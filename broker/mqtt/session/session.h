@@ -1,7 +1,6 @@
 // Session is one MQTT connection without its socket.
 #pragma once
 
-#include "broker/mqtt/session/host.h"
 #include "broker/mqtt/session/session_queues.h"
 #include "broker/mqtt/session/will.h"
 
@@ -26,8 +25,9 @@ private:
         /// The session waits until earlier connections with its client ID have ended.
         claiming,
         opening,
+        storing_will,
         running,
-        /// The connection has ended, but the stored session depends on outstanding confirms.
+        /// The connection has ended, but the stored session or the will depends on an answer.
         draining,
         ended,
     };
@@ -40,6 +40,7 @@ private:
         bool clean_start = false;
         bool has_generated_id = false;
         std::uint32_t requested_expiry_s = 0;
+        StoredSession stored;
     };
 
     void take_input(ByteView input) override;
@@ -47,9 +48,11 @@ private:
     void take_deliveries(std::span<LaneEffect> deliveries) override;
     void flush() override;
     void on_disconnect() override;
-    bool accepts_input() const override { return takes_packets() && !inbox_.is_full(); }
+    bool accepts_input() const override;
     bool has_ended() const override { return state_ == State::ended && !lingers_; }
     void on_deadline() override;
+    std::optional<Milliseconds> next_tick() const override { return next_search_; }
+    void on_tick() override;
     bool skip(const Deliver& delivery) override {
         return state_ == State::running && outbox_.skip(delivery);
     }
@@ -57,8 +60,15 @@ private:
     // session.cc
     bool takes_packets() const {
         return (state_ == State::running || state_ == State::connecting) && !context_.is_busy &&
-               !context_.failure;
+               !context_.failure && !looks_ahead();
     }
+    /// While an alarm blocks a client with a will, its input is read but not handled. The session
+    /// would otherwise not notice that the client is gone.
+    bool looks_ahead() const {
+        return is_throttled_ && will_ && !context_.core.blocked_reason().empty() &&
+               !has_lost_socket_;
+    }
+    void scan_for_disconnect();
     /// A delivery must not precede the SUBACK or the options of its subscription.
     bool may_deliver() const {
         return state_ == State::running && !context_.is_busy && !has_lost_socket_;
@@ -82,15 +92,21 @@ private:
     void apply(const ChannelFailed& failed);
     void apply(const SessionFailed& failed);
     void apply(const ConsumerCancelled& cancelled);
-    void apply(const Throttle& /*throttle*/) { last_received_ = context_.now.monotonic; }
+    void apply(const Throttle& throttle);
+    void on_notice(Notice notice);
     template <class Effect>
     void apply(const Effect& /*effect*/) {}
-    void on_closed_in_core();
+    /// Makes a persistent session wait until it knows that no newer connection has taken over.
+    void verify_after_pause();
     void check_keep_alive();
+    void log(LogLevel level, ByteView text) const;
+
+    // session_end.cc
     void report_failure();
     void end(Milliseconds linger = {});
+    bool awaits_answers() const;
     void close_in_core();
-    void log(LogLevel level, ByteView text) const;
+    void on_closed_in_core();
 
     // session_connect.cc
     void handle(const ConnectPacket& packet);
@@ -105,10 +121,10 @@ private:
     void wait_at_most(Milliseconds time);
     void on_handshake_timer();
     void open();
-    void accept(const StoredSession& stored);
+    void store_will();
+    void accept();
 
     Context context_;
-    Host& host_;
     State state_ = State::connecting;
     /// The client gets time to read the last packet before its further input causes a reset.
     bool lingers_ = false;
@@ -118,19 +134,30 @@ private:
     /// The client has asked for a session that ends with the connection.
     bool is_transient_ = false;
     bool is_bridge_ = false;
+    bool is_throttled_ = false;
+    bool needs_rebinding_ = false;
+    /// What is known at the end of the connection about its right to publish the will.
+    enum class WillCheck : std::uint8_t { confirmed, awaited, in_doubt };
+    WillCheck will_check_ = WillCheck::confirmed;
     std::uint16_t keep_alive_s_ = 0;
     Milliseconds last_received_{0};
-    /// It is empty unless the session has a claim in the ClientRegistry.
-    Bytes claimed_key_;
+    /// No newer connection had the client ID at this monotonic time.
+    Milliseconds verified_at_{0};
+    /// At this monotonic time the session looks for earlier deliveries that will not come again.
+    std::optional<Milliseconds> next_search_;
     std::unique_ptr<Handshake> handshake_;
+    /// After the close in the core, it remains only if its stored record must publish it.
     std::unique_ptr<Will> will_;
 
     /// This has an incomplete packet, or the input behind a packet that waits for the core.
     Bytes input_;
     bool has_waiting_input_ = false;
+    /// This many bytes of it are whole packets other than DISCONNECT.
+    std::size_t scanned_bytes_ = 0;
+    bool has_waiting_disconnect_ = false;
 
     Subscriptions subscriptions_;
-    Inbox inbox_;
+    Inbox inbox_{context_, subscriptions_};
     Outbox outbox_{context_, subscriptions_};
     SessionQueues queues_{context_, subscriptions_, outbox_};
 };

@@ -13,6 +13,8 @@ namespace {
 
 /// After this time, a connection stops waiting for a node that does not answer its claim.
 constexpr Milliseconds kClaimTimeout{3'000};
+/// After this time, a connection goes on although its will may not be stored.
+constexpr Milliseconds kWillTimeout{3'000};
 constexpr Milliseconds kLockedQueueRetry{200};
 /// The ID is part of each message of a client that uses No Local.
 constexpr std::size_t kClientIdBytesMax = 4096;
@@ -61,7 +63,7 @@ void Session::handle(const ConnectPacket& packet) {
         if (packet.will->properties.bytes().size() > kPropertyBytesMax)
             return context_.fail(
                 Reason::packet_too_large, "the will's properties have more than 48 KiB");
-        will_ = std::make_unique<Will>(*packet.will);
+        will_ = std::make_unique<Will>(context_.client_id, *packet.will);
     }
     std::optional<LoginRequest> login = credentials_of(packet);
     if (!login)
@@ -127,8 +129,8 @@ std::optional<LoginRequest> Session::credentials_of(const ConnectPacket& packet)
     }
     const ByteView port = ByteView(peer.local_address).substr(peer.local_address.rfind(':') + 1);
     std::optional<Bytes> vhost;
-    if (login.by_certificate) vhost = host_.mapped_vhost(kVhostsByCertificate, login.user);
-    if (!vhost) vhost = host_.mapped_vhost(kVhostsByPort, port);
+    if (login.by_certificate) vhost = context_.host.mapped_vhost(kVhostsByCertificate, login.user);
+    if (!vhost) vhost = context_.host.mapped_vhost(kVhostsByPort, port);
     const std::size_t colon = login.user.rfind(':');
     if (colon != Bytes::npos && !(login.by_certificate && vhost)) {
         vhost = login.user.substr(0, colon);
@@ -173,10 +175,9 @@ void Session::apply(const VhostOpened& /*opened*/) {
         fmt::format("user '{}' opens vhost '{}'", context_.core.user(), handshake_->vhost));
     renew_deadline();
     state_ = State::claiming;
-    // A client ID has no null character.
-    claimed_key_ = context_.client_id + '\0' + handshake_->vhost;
-    host_.claim(claimed_key_, {context_.lane, context_.core.id()}, handshake_->has_generated_id);
-    if (host_.is_clustered()) wait_at_most(kClaimTimeout);
+    context_.claimed_key = ClientName{context_.client_id, handshake_->vhost}.key();
+    context_.host.claim(context_.claimed_key, context_.address(), handshake_->has_generated_id);
+    if (context_.host.is_clustered()) wait_at_most(kClaimTimeout);
 }
 
 void Session::renew_deadline() {
@@ -193,6 +194,7 @@ void Session::wait_at_most(Milliseconds time) {
 
 void Session::on_handshake_timer() {
     if (state_ == State::claiming && context_.deadline != handshake_->deadline) return open();
+    if (state_ == State::storing_will) return accept();
     // A client that has sent nothing is a probe.
     if (context_.stats->recv_oct == 0) return end();
     if (state_ == State::connecting) {
@@ -205,6 +207,7 @@ void Session::on_handshake_timer() {
 void Session::open() {
     state_ = State::opening;
     context_.deadline = handshake_->deadline;
+    verified_at_ = context_.now.monotonic;
     // A generated client ID has no earlier session.
     const auto start = handshake_->has_generated_id ? SessionQueues::Start::first
                        : handshake_->clean_start    ? SessionQueues::Start::clean
@@ -214,12 +217,26 @@ void Session::open() {
             state_ = State::claiming;
             return wait_at_most(kLockedQueueRetry);
         }
-        if (!will_) return accept(*stored);
-        will_->prepare(context_, [this, kept = *stored] { accept(kept); });
+        handshake_->stored = *stored;
+        store_will();
     });
 }
 
-void Session::accept(const StoredSession& stored) {
+void Session::store_will() {
+    const auto go_on = [this](bool stores) {
+        if (!stores) {
+            if (!handshake_->has_generated_id) context_.host.cancel_will(context_.claimed_key);
+            return accept();
+        }
+        state_ = State::storing_will;
+        context_.host.store_will(context_.claimed_key, context_.address(), will_->record());
+        wait_at_most(kWillTimeout);
+    };
+    will_ ? will_->prepare(context_, queues_.expiry_s(), go_on) : go_on(false);
+}
+
+void Session::accept() {
+    const StoredSession& stored = handshake_->stored;
     state_ = State::running;
     Bytes properties;
     if (handshake_->has_generated_id)
@@ -232,7 +249,7 @@ void Session::accept(const StoredSession& stored) {
     const auto bytes_max = static_cast<std::uint32_t>(packet_bytes_max());
     append_property(properties, {PropertyId::maximum_packet_size, bytes_max});
     context_.answer(encode_connack(context_.version, Reason::success, stored.exists, properties));
-    inbox_.restore(stored.incoming);
+    inbox_.restore(stored);
     outbox_.restore(stored);
     handshake_.reset();
     context_.deadline.reset();

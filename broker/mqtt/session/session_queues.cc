@@ -7,26 +7,6 @@
 #include <algorithm>
 
 namespace lvt::broker::mqtt {
-namespace {
-
-Bytes binding_key_of(ByteView filter, const MqttConfig& config) {
-    return Bytes(ShortText::key_of(parse_filter(filter)->filter, config)->view());
-}
-
-}  // namespace
-
-Bytes SessionQueues::canonical(ByteView filter) const {
-    const TopicFilter parts = *parse_filter(filter);
-    const ByteView prefix = filter.substr(0, filter.size() - parts.filter.size());
-    return Bytes(prefix) + canonical_filter(parts.filter, context_.config);
-}
-
-bool SessionQueues::has_binding_key(ByteView filter) const {
-    // A translation can make "$share.a" invalid, and the name of a group is limited like a topic.
-    const std::optional<TopicFilter> parts = parse_filter(filter);
-    return parts && ShortView::of(parts->group) &&
-           ShortText::key_of(parts->filter, context_.config);
-}
 
 amqp::QueueDeclare SessionQueues::declaration(
     Bytes name, bool is_durable, std::uint32_t expiry_s) const {
@@ -56,6 +36,19 @@ amqp::QueueDeclare SessionQueues::own_declaration(ConsumerSlot slot) const {
     return method;
 }
 
+amqp::QueueDeclare SessionQueues::shared_declaration(ByteView filter) const {
+    const TopicFilter parts = *parse_filter(filter);
+    const MqttConfig& config = context_.config;
+    const bool is_kept = context_.is_stored || config.uses_quorum_queues;
+    amqp::QueueDeclare queue = declaration(
+        shared_queue_name(parts.group, parts.filter),
+        true,
+        is_kept ? std::max(config.session_expiry_max_s, 2 * kCleanGroupExpirySeconds)
+                : kCleanGroupExpirySeconds);
+    queue.auto_delete = !is_kept;
+    return queue;
+}
+
 void SessionQueues::declare(amqp::QueueDeclare method, Done done) {
     amqp::QueueDeclare passive;
     passive.queue = method.queue;
@@ -71,20 +64,11 @@ void SessionQueues::declare(amqp::QueueDeclare method, Done done) {
 
 void SessionQueues::attach(const Bytes& filter, const SubscriptionOptions& options, Done done) {
     Subscription one{options, options.qos == 0 ? kQos0Slot : kQos1Slot};
-    amqp::QueueDeclare queue;
-    if (const TopicFilter parts = *parse_filter(filter); parts.group.empty()) {
-        queue = own_declaration(one.slot);
-    } else {
+    const bool is_shared = filter.starts_with("$share/");
+    amqp::QueueDeclare queue = is_shared ? shared_declaration(filter) : own_declaration(one.slot);
+    if (is_shared) {
         const Subscription* const old = subscriptions_.find(filter);
         one.slot = old ? old->slot : outbox_.unused_shared_slot();
-        const MqttConfig& config = context_.config;
-        const bool is_kept = context_.is_stored || config.uses_quorum_queues;
-        queue = declaration(
-            shared_queue_name(parts.group, parts.filter),
-            true,
-            is_kept ? std::max(config.session_expiry_max_s, 2 * kCleanGroupExpirySeconds)
-                    : kCleanGroupExpirySeconds);
-        queue.auto_delete = !is_kept;
     }
     const Bytes name = queue.queue;
     if (outbox_.is_consuming(one.slot)) return bind_and_consume(filter, one, name, std::move(done));
@@ -134,7 +118,8 @@ void SessionQueues::detach(const Bytes& filter, ConsumerSlot slot, Done done) {
 }
 
 bool SessionQueues::may_be_imported(const Bytes& filter) const {
-    return context_.is_stored && has_binding_key(filter) && !filter.starts_with("$share/");
+    return context_.is_stored && has_binding_key(filter, context_.config) &&
+           !filter.starts_with("$share/");
 }
 
 /// A session that came with imported definitions has bindings without stored subscriptions.
@@ -147,15 +132,20 @@ void SessionQueues::remove_imported(const Bytes& filter) {
 
 void SessionQueues::subscribe(const SubscribePacket& packet) {
     change_ = std::make_unique<Change>(Change{PacketType::suback, packet.id});
-    for (const SubscribePacket::Entry& one : packet.entries)
-        change_->entries.push_back({canonical(one.filter), one.options, one.retain_handling});
+    for (const SubscribePacket::Entry& one : packet.entries) {
+        Change::Entry entry{
+            canonical_subscription(one.filter, context_.config), one.options, one.retain_handling};
+        if (entry.filter != one.filter) entry.spelling = one.filter;
+        change_->entries.push_back(std::move(entry));
+    }
     context_.is_busy = true;
-    continue_change();
+    bind_change_in_batches();
 }
 
 void SessionQueues::unsubscribe(const UnsubscribePacket& packet) {
     change_ = std::make_unique<Change>(Change{PacketType::unsuback, packet.id});
-    for (const ByteView filter : packet.filters) change_->entries.push_back({canonical(filter)});
+    for (const ByteView filter : packet.filters)
+        change_->entries.push_back({canonical_subscription(filter, context_.config)});
     context_.is_busy = true;
     continue_change();
 }
@@ -173,9 +163,12 @@ void SessionQueues::continue_change() {
             if (may_be_imported(entry.filter)) return remove_imported(entry.filter);
             change.codes.push_back(Reason::no_subscription_existed);
         } else if (change.answer == PacketType::unsuback) {
+            if (subscriptions_.has_spelling(entry.filter)) entry.spelling = entry.filter;
+            if (old_slot >= kFirstSharedSlot && context_.is_stored)
+                change.left_groups.push_back(entry.filter);
             subscriptions_.erase(entry.filter);
             return detach(entry.filter, old_slot, finish);
-        } else if (!has_binding_key(entry.filter)) {
+        } else if (!has_binding_key(entry.filter, context_.config)) {
             change.codes.push_back(Reason::topic_filter_invalid);
         } else {
             if (entry.filter.starts_with("$share/") ||
@@ -201,22 +194,48 @@ void SessionQueues::finish_entry(const amqp::AmqpError* error) {
     if (error) {
         const bool is_denied = error->code == amqp::ReplyCode::access_refused;
         if (!is_denied || !adds || context_.config.disconnects_unauthorized) context_.fail(*error);
-    } else if (context_.is_stored) {
-        ++change.unconfirmed_writes;
-        context_.store(
-            StoredSession::subscription_key(entry.filter),
-            adds ? StoredSession::encode(entry.filter, entry.options) : Bytes(),
-            [this] {
-                if (--change_->unconfirmed_writes == 0 &&
-                    change_->codes.size() == change_->entries.size())
-                    finish_change();
-            });
+    } else {
+        if (adds && !entry.spelling.empty()) subscriptions_.spell(entry.filter, entry.spelling);
+        if (context_.is_stored) store_entry(entry);
     }
     continue_change();
 }
 
+void SessionQueues::store_entry(const Change::Entry& entry) {
+    const bool adds = change_->answer == PacketType::suback;
+    const auto store = [this, adds](const Bytes& key, const Bytes& value) {
+        ++change_->unconfirmed_writes;
+        context_.store(key, adds ? value : Bytes(), [this] {
+            if (--change_->unconfirmed_writes == 0 &&
+                change_->codes.size() == change_->entries.size())
+                finish_change();
+        });
+    };
+    if (!entry.spelling.empty())
+        store(
+            StoredSession::spelling_key(entry.filter),
+            Bytes(StoredSession::kMarker) + entry.spelling);
+    store(
+        StoredSession::subscription_key(entry.filter),
+        StoredSession::encode(entry.filter, entry.options));
+}
+
+void SessionQueues::on_group(bool is_abandoned) {
+    amqp::QueueDelete remove;
+    remove.queue = shared_declaration(change_->left_groups.back()).queue;
+    remove.if_unused = true;
+    change_->left_groups.pop_back();
+    if (!is_abandoned) return finish_change();
+    // The deletion fails while a clean session is a member.
+    context_.link.perform(
+        std::move(remove), [this](const amqp::AmqpError* /*in_use*/) { finish_change(); });
+}
+
 void SessionQueues::finish_change() {
     Change& change = *change_;
+    if (!change.left_groups.empty() && !context_.failure)
+        return context_.host.check_group(
+            context_.claimed_key, context_.address(), change.left_groups.back());
     context_.answer(encode_filter_acks(context_.version, change.answer, change.id, change.codes));
     if (context_.failure) return;
     for (std::size_t at = 0; at < change.entries.size(); ++at) {

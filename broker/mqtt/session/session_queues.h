@@ -24,6 +24,15 @@ public:
 
     void subscribe(const SubscribePacket& packet);
     void unsubscribe(const UnsubscribePacket& packet);
+    /// Takes the answer to Host::check_group().
+    void on_group(bool is_abandoned);
+
+    /// Binds all subscriptions again, because their exchange is new.
+    void rebind();
+    /// Lets the outbox complete earlier deliveries if the queue has nothing more for it.
+    void find_missing_deliveries();
+    /// Writes the session's record again, which ends the connection if a newer one has the session.
+    void verify_epoch(std::function<void()> done);
 
     std::uint32_t expiry_s() const { return expiry_s_; }
     /// Sets the expiry, up to the configured maximum. open() and close() apply it.
@@ -46,15 +55,34 @@ private:
             Bytes filter;
             SubscriptionOptions options = {};
             RetainHandling retain_handling = RetainHandling::never;
+            /// The client wrote the filter so, if that has dots. For UNSUBSCRIBE it only says that
+            /// a spelling is stored.
+            Bytes spelling = {};
         };
         PacketType answer = PacketType::suback;
         PacketId id = 0;
         std::vector<Entry> entries = {};
         std::vector<Reason> codes = {};
         std::size_t unconfirmed_writes = 0;
+        /// A persistent session has left these shared subscriptions, which may end now.
+        std::vector<Bytes> left_groups = {};
     };
 
+    /// These binding keys of one queue are bound in one change of the topology.
+    struct BindingBatch {
+        amqp::QueueDeclare queue;
+        std::vector<Bytes> keys;
+    };
+
+    // session_queues_batches.cc
+    void add_to_batches(
+        std::vector<BindingBatch>& batches, const amqp::QueueDeclare& queue, ByteView filter) const;
+    /// Ignores all errors, because it only saves time or repairs.
+    void bind_batches(std::vector<BindingBatch> batches, std::function<void()> done);
+    void bind_change_in_batches();
+
     // session_queues_open.cc
+    void raise_epoch();
     /// Deletes the queues in turn, and ignores missing permissions.
     void remove_queues(std::vector<Bytes> names, std::function<void()> done);
     void create();
@@ -67,8 +95,7 @@ private:
     bool stops_opening(const amqp::AmqpError* error);
 
     // session_queues.cc
-    Bytes canonical(ByteView filter) const;
-    bool has_binding_key(ByteView filter) const;
+    amqp::QueueDeclare shared_declaration(ByteView filter) const;
     amqp::QueueDeclare declaration(Bytes name, bool is_durable, std::uint32_t expiry_s) const;
     amqp::QueueDeclare own_declaration(ConsumerSlot slot) const;
     /// Accepts an existing queue with other arguments.
@@ -83,6 +110,7 @@ private:
     void remove_imported(const Bytes& filter);
     void continue_change();
     void finish_entry(const amqp::AmqpError* error);
+    void store_entry(const Change::Entry& entry);
     void finish_change();
 
     Context& context_;

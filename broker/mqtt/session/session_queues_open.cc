@@ -35,7 +35,8 @@ void SessionQueues::open(Start start, Opened done) {
 }
 
 void SessionQueues::on_entry(const Message& entry) {
-    if (!entry.body().empty()) return opening_->stored.add(entry.routing_key(), entry.body());
+    if (!entry.body().empty())
+        return opening_->stored.add(entry.routing_key(), entry.properties(), entry.body());
     opening_->is_reading = false;
     end_table_read(context_, [this] {
         const Bytes& id = context_.client_id;
@@ -87,9 +88,31 @@ void SessionQueues::create() {
         const Bytes queue = session_queue_name(context_.client_id, 1);
         outbox_.consume(kQos1Slot, queue, [this](const amqp::AmqpError* refused) {
             if (stops_opening(refused)) return;
-            context_.store(
-                StoredSession::kMarkerKey, StoredSession::kMarker, [this] { finish_opening(); });
+            raise_epoch();
+            verify_epoch([this] { finish_opening(); });
         });
+    });
+}
+
+/// The clock keeps the epoch rising when a clean start has erased the record.
+void SessionQueues::raise_epoch() {
+    if (!context_.host.is_clustered()) return;
+    const auto now_ms = static_cast<std::uint64_t>(context_.now.wall.count());
+    context_.epoch = std::max(opening_->stored.epoch + 1, now_ms);
+}
+
+void SessionQueues::verify_epoch(std::function<void()> done) {
+    context_.store(kSessionRecordKey, StoredSession::kMarker, std::move(done));
+}
+
+void SessionQueues::find_missing_deliveries() {
+    amqp::QueueDeclare passive;
+    passive.queue = session_queue_name(context_.client_id, 1);
+    passive.passive = true;
+    context_.is_busy = true;
+    context_.link.perform(std::move(passive), [this](const amqp::AmqpError* error) {
+        context_.is_busy = false;
+        if (!error && context_.link.declared_messages() == 0) outbox_.release_missing();
     });
 }
 
@@ -111,7 +134,10 @@ void SessionQueues::resume() {
         if (stops_opening(error)) return;
         const Bytes queue = session_queue_name(context_.client_id, 1);
         outbox_.consume(kQos1Slot, queue, [this](const amqp::AmqpError* refused) {
-            if (!stops_opening(refused)) restore_next();
+            if (stops_opening(refused)) return;
+            raise_epoch();
+            if (context_.epoch != 0) verify_epoch(nullptr);
+            restore_next();
         });
     });
 }
@@ -121,7 +147,7 @@ void SessionQueues::restore_next() {
     while (opening_->restored < all.size()) {
         const auto& [filter, options] = all[opening_->restored++];
         // A read repeats entries after a failover, and a changed configuration can lengthen a key.
-        if (subscriptions_.find(filter) || !has_binding_key(filter)) continue;
+        if (subscriptions_.find(filter) || !has_binding_key(filter, context_.config)) continue;
         // The bindings of this queue last as long as the entries. Other queues may be gone.
         if (options.qos > 0 && !filter.starts_with("$share/")) {
             subscriptions_.put(filter, {options, kQos1Slot});
@@ -140,6 +166,10 @@ void SessionQueues::restore_next() {
 
 void SessionQueues::finish_opening() {
     const std::unique_ptr<Opening> opening = std::move(opening_);
+    for (const Bytes& spelling : opening->stored.spellings)
+        if (const Bytes filter = canonical_subscription(spelling, context_.config);
+            subscriptions_.find(filter))
+            subscriptions_.spell(filter, spelling);
     opening->done(&opening->stored);
 }
 

@@ -1,13 +1,16 @@
 #include "broker/mqtt/session/stored_session.h"
 
+#include "broker/core/api/tables.h"
 #include "broker/mqtt/codec.h"
 #include "broker/mqtt/mapping/names.h"
+#include "protocol/amqp/properties.h"
 #include "protocol/base/byte_writer.h"
 #include "protocol/base/parse_number.h"
 
 namespace lvt::broker::mqtt {
 
 Bytes StoredSession::subscription_key(ByteView filter) { return "sub." + digest_of(filter); }
+Bytes StoredSession::spelling_key(ByteView filter) { return "dots." + digest_of(filter); }
 Bytes StoredSession::incoming_key(PacketId id) { return "in." + std::to_string(id); }
 Bytes StoredSession::outgoing_key(PacketId id) { return "out." + std::to_string(id); }
 
@@ -41,11 +44,16 @@ Bytes StoredSession::encode(std::span<const StoredRead> reads) {
     return out;
 }
 
-void StoredSession::add(ByteView key, ByteView value) {
+void StoredSession::add(ByteView key, ByteView properties, ByteView value) {
     if (!value.starts_with(kMarker)) return;
     ByteReader in(value.substr(kMarker.size()));
-    if (key == kMarkerKey) {
+    if (key == kSessionRecordKey) {
         exists = true;
+        epoch = amqp::Properties(properties).timestamp().value_or(0);
+    } else if (key == kIdentitiesKey) {
+        identities = PacketIdentities::decode(in.rest());
+    } else if (key.starts_with("dots.")) {
+        if (parse_filter(in.rest())) spellings.emplace_back(in.rest());
     } else if (key.starts_with("sub.")) {
         const std::uint8_t bits = in.u8();
         const SubscriptionOptions options{

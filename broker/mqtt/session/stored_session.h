@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/mqtt/codec.h"
+#include "broker/mqtt/session/packet_identities.h"
 
 #include <span>
 
@@ -25,15 +26,17 @@ struct StoredRead {
 };
 
 struct StoredSession {
-    static constexpr ByteView kMarkerKey = "session";
     /// This value has only the format's version.
     static constexpr ByteView kMarker = "\1";
     /// This entry has the deliveries of QoS 1 that were unacknowledged at the last disconnection.
     static constexpr ByteView kUnacknowledgedKey = "unacknowledged";
     /// This entry has the reads of retained messages that were incomplete at that time.
     static constexpr ByteView kReadsKey = "retained";
+    static constexpr ByteView kIdentitiesKey = "identities";
 
     static Bytes subscription_key(ByteView filter);
+    /// This entry has a filter with dots as the client wrote it.
+    static Bytes spelling_key(ByteView filter);
     static Bytes incoming_key(PacketId id);
     static Bytes outgoing_key(PacketId id);
     static Bytes encode(ByteView filter, const SubscriptionOptions& options);
@@ -41,9 +44,13 @@ struct StoredSession {
     static Bytes encode(std::span<const StoredRead> reads);
 
     /// Adds an entry, or ignores it if it is invalid or has an unknown version.
-    void add(ByteView key, ByteView value);
+    void add(ByteView key, ByteView properties, ByteView value);
 
     bool exists = false;
+    /// The last connection had this epoch. It is 0 outside a cluster.
+    std::uint64_t epoch = 0;
+    std::vector<Bytes> spellings;
+    std::optional<PacketIdentities> identities;
     std::vector<std::pair<Bytes, SubscriptionOptions>> subscriptions;
     /// These publishes of QoS 2 wait for PUBREL.
     std::vector<PacketId> incoming;

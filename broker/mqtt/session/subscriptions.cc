@@ -19,7 +19,7 @@ const Subscription* Subscriptions::find(ByteView filter) const {
 }
 
 void Subscriptions::put(const Bytes& filter, const Subscription& subscription) {
-    erase(filter);
+    erase_subscription(filter);
     const auto added = all_.emplace(filter, subscription).first;
     if (subscription.slot >= kFirstSharedSlot) shared_[subscription.slot] = &*added;
     if (has_wildcard(filter)) ++wildcard_count_;
@@ -27,7 +27,19 @@ void Subscriptions::put(const Bytes& filter, const Subscription& subscription) {
     if (filter.find('*') != Bytes::npos) ++asterisk_count_;
 }
 
+bool Subscriptions::matches_as_written(ByteView filter, ByteView dotted_topic) const {
+    if (dotted_topic.empty()) return false;
+    const auto found = spellings_.find(filter);
+    const auto parts = parse_filter(found == spellings_.end() ? filter : ByteView(found->second));
+    return parts && matches(parts->filter, dotted_topic);
+}
+
 void Subscriptions::erase(const Bytes& filter) {
+    spellings_.erase(filter);
+    erase_subscription(filter);
+}
+
+void Subscriptions::erase_subscription(const Bytes& filter) {
     const auto found = all_.find(filter);
     if (found == all_.end()) return;
     shared_.erase(found->second.slot);
@@ -66,7 +78,8 @@ void Subscriptions::visit_matches(
     }
 }
 
-Grant Subscriptions::match(ConsumerSlot slot, ByteView topic, bool is_own) const {
+Grant Subscriptions::match(
+    ConsumerSlot slot, ByteView topic, bool is_own, ByteView dotted_topic) const {
     Grant grant;
     bool has_match = false;
     const bool is_shared = slot >= kFirstSharedSlot;
@@ -75,6 +88,7 @@ Grant Subscriptions::match(ConsumerSlot slot, ByteView topic, bool is_own) const
         if (one.slot != slot || !matches(is_shared ? parse_filter(text)->filter : text, topic))
             return;
         has_match = true;
+        grant.keeps_dots |= matches_as_written(text, dotted_topic);
         if (!is_own || !one.options.no_local) grant.add(one.options);
     };
     if (is_shared) {

@@ -12,33 +12,49 @@ constexpr std::uint32_t kWillQueueSpareSeconds = 60;
 
 }  // namespace
 
-void Will::prepare(Context& context, const std::function<void()>& done) {
-    const PublishPacket& will = kept_.packet;
-    const std::uint32_t delay_s = will.properties.number(PropertyId::will_delay).value_or(0);
-    // A queue cannot retain its dead letters, so a retained will is not delayed.
-    if (delay_s == 0 || will.retain || !context.is_stored) return done();
-    const Bytes key(ShortText::key_of(will.topic, context.config)->view());
-    const auto on_queue_checked = [this, delay_s, done](const amqp::AmqpError* error) {
-        if (!error) delay_s_ = std::min(delay_s, kExpirySecondsMax - kWillQueueSpareSeconds);
-        done();
+void Will::limit_delay(std::uint32_t session_expiry_s) {
+    const std::uint32_t wanted_s =
+        will_.packet().properties.number(PropertyId::will_delay).value_or(0);
+    will_.delay_s =
+        std::min({wanted_s, session_expiry_s, kExpirySecondsMax - kWillQueueSpareSeconds});
+}
+
+void Will::prepare(
+    Context& context, std::uint32_t session_expiry_s, const std::function<void(bool)>& done) {
+    limit_delay(session_expiry_s);
+    const Bytes key(ShortText::key_of(will_.topic, context.config)->view());
+    const auto on_queue_checked = [this, done](const amqp::AmqpError* error) {
+        may_use_queue_ = !error;
+        done(true);
     };
-    context.link.may_publish(context.config.exchange, key, [=, &context](bool may_publish) {
-        if (!may_publish) return done();
-        context.link.may_publish("", {}, [=, &context](bool may_enqueue) {
-            if (!may_enqueue) return done();
+    const auto on_topic_checked = [this, &context, done, on_queue_checked](bool may_publish) {
+        // A queue cannot retain its dead letters.
+        if (!may_publish || will_.delay_s == 0 || will_.retain) return done(may_publish);
+        context.link.may_publish("", {}, [&context, done, on_queue_checked](bool may_enqueue) {
+            if (!may_enqueue) return done(true);
             // A conditional deletion needs the same permission as a declaration.
             amqp::QueueDelete remove;
             remove.if_empty = true;
             remove.queue = will_queue_name(context.client_id);
             context.link.perform(std::move(remove), on_queue_checked);
         });
-    });
+    };
+    context.link.may_publish(context.config.exchange, key, on_topic_checked);
 }
 
-void Will::publish(Context& context, Inbox& inbox, std::uint32_t session_expiry_s) const {
-    const PublishPacket& will = kept_.packet;
-    const std::uint32_t delay_s = std::min(delay_s_, session_expiry_s);
-    if (delay_s == 0) return inbox.publish_will(will);
+bool Will::publish(Context& context, Inbox& inbox) const {
+    if (will_.delay_s > 0 && may_use_queue_) {
+        enqueue(context, inbox);
+        return true;
+    }
+    if (will_.delay_s > 0 && is_stored) return false;
+    inbox.publish_will(will_.packet());
+    return true;
+}
+
+void Will::enqueue(Context& context, Inbox& inbox) const {
+    const PublishPacket will = will_.packet();
+    const std::uint32_t delay_s = will_.delay_s;
     const Bytes name = will_queue_name(context.client_id);
     amqp::QueueDeclare queue;
     queue.queue = name;
@@ -56,8 +72,11 @@ void Will::publish(Context& context, Inbox& inbox, std::uint32_t session_expiry_
     });
     PublishPacket waiting = will;
     waiting.properties = Properties::of(bytes, PacketType::will).value_or(Properties());
-    inbox.submit_will(
-        inbox.build(waiting, {}, ShortView::asserted(name), {.keeps_original = true}));
+    MessagePtr message =
+        inbox.build(waiting, {}, ShortView::asserted(name), {.keeps_original = true});
+    // A will of QoS 0 must survive a restart too.
+    message.mutable_get()->keep();
+    inbox.submit_will(std::move(message));
 }
 
 }  // namespace lvt::broker::mqtt

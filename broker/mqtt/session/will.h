@@ -1,4 +1,5 @@
-// Will is the message that a connection publishes if it ends without a normal DISCONNECT.
+// Will is the message that a connection publishes if it ends without a normal DISCONNECT. Its host
+// also stores it, so that it is published if this process ends first.
 #pragma once
 
 #include "broker/mqtt/session/inbox.h"
@@ -8,16 +9,28 @@ namespace lvt::broker::mqtt {
 class Will {
 public:
     /// Requires a topic that has a routing key.
-    explicit Will(const PublishPacket& packet) : kept_(packet, PacketType::will) {}
+    Will(ByteView client_id, const PublishPacket& packet)
+        : will_(StoredWill::of(client_id, packet)) {}
 
-    /// Checks whether the will may wait in a queue, from which it is published without any check.
-    void prepare(Context& context, const std::function<void()>& done);
-    /// No reply follows. A delay ends with the session at the latest.
-    void publish(Context& context, Inbox& inbox, std::uint32_t session_expiry_s) const;
+    /// Checks the permissions, because a will that waits is published without any check. `done`
+    /// learns whether the user may publish the will.
+    void prepare(
+        Context& context, std::uint32_t session_expiry_s, const std::function<void(bool)>& done);
+    const StoredWill& record() const { return will_; }
+
+    /// Publishes the will, or puts it into the queue for its delay. No reply follows. Returns false,
+    /// and does nothing, if the stored record must wait for the delay instead.
+    [[nodiscard]] bool publish(Context& context, Inbox& inbox) const;
+    /// A delay ends with the session at the latest.
+    void limit_delay(std::uint32_t session_expiry_s);
+
+    bool is_stored = false;
 
 private:
-    KeptPublish kept_;
-    std::uint32_t delay_s_ = 0;
+    void enqueue(Context& context, Inbox& inbox) const;
+
+    StoredWill will_;
+    bool may_use_queue_ = false;
 };
 
 }  // namespace lvt::broker::mqtt

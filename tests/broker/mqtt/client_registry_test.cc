@@ -1,4 +1,4 @@
-#include "broker/mqtt/client_registry.h"
+#include "broker/mqtt/node/client_registry.h"
 
 #include "protocol/base/random.h"
 

@@ -3,7 +3,7 @@
 import subprocess
 
 import leveret_broker
-from cluster_nodes import Cluster, OperateCase, PortHolder, await_true
+from cluster_nodes import Cluster, Node, OperateCase, PortHolder, await_true
 from leveret_broker import needs_own_broker
 from mqtt_devices import Fleet, read_retained
 from mqtt_wire import DISCONNECT, PUBACK, PUBLISH, Connection, Message
@@ -36,8 +36,7 @@ class ClusterMqtt(OperateCase):
         self.assertEqual(0, code)
         return connection, present
 
-    def test_nothing_acknowledged_is_lost_with_a_leader(self):
-        """QoS 2 may come twice after an election, which a slow machine can cause at any time."""
+    def test_nothing_acknowledged_is_lost_or_repeated_with_a_leader(self):
         fleet = Fleet(self, self.ports[self.nodes[0]], self.ports[self.nodes[1]])
         for _ in range(3):
             fleet.burst()
@@ -54,6 +53,36 @@ class ClusterMqtt(OperateCase):
             fleet.check_nothing_is_lost(self.ports[survivors[1]])
             self.members.start([victim])
             victim.await_ready()
+        fleet.check_qos_2_came_once()
+
+    def test_qos_2_comes_once_when_the_node_of_the_devices_stops_or_crashes(self):
+        fleet = Fleet(self, self.ports[self.nodes[0]], self.ports[self.nodes[0]])
+        fleet.burst()
+        for victim, end in zip(self.nodes, (Node.stop, lambda node: node.broker.kill())):
+            for queue in ("amq.mqtt.retained", "amq.mqtt.sessions", "mqtt-subscription-receiverqos1"):
+                self.queue_leader(self.members, queue)
+            fleet.burst()
+            port = self.ports[self.nodes[self.nodes.index(victim) + 1]]
+            for device in fleet.devices:
+                device.port = port
+            end(victim)
+            fleet.check_nothing_is_lost(port)
+            self.members.start([victim])
+            victim.await_ready()
+        fleet.check_qos_2_came_once()
+
+    def test_the_survivors_publish_the_wills_of_a_crashed_node(self):
+        first, second, third = self.nodes
+        for name in ("away", "back"):
+            self.connect(first, name, will=Message(f"status/{name}", "offline", 1, True))
+        self.queue_leader(self.members, "amq.mqtt.sessions")
+        watcher, _ = self.connect(third, "watcher")
+        watcher.subscribe({"status/+": 0})
+        self.connect(second, "back", will=Message("status/back", "offline", 1, True))
+        self.assertEqual(b"status/back", watcher.message_of(watcher.read()).topic)
+        first.broker.kill()
+        topics = (watcher.message_of(packet).topic for packet in iter(watcher.read, None))
+        self.assertEqual(b"status/away", next(one for one in topics if one != b"status/back"))
 
     def test_a_takeover_at_another_node_publishes_the_will_and_keeps_the_session(self):
         first, second, third = self.nodes

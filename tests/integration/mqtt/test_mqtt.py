@@ -1,6 +1,5 @@
 """MQTT with Mosquitto's and Paho's clients, beside AMQP and STOMP, and packet by packet."""
 
-import queue
 import ssl
 import subprocess
 import time
@@ -15,100 +14,9 @@ import mqtt_wire as wire
 from certificates import Authority
 from kit_case import LONG_MS, KitCase
 from leveret_broker import main, needs_own_broker
-from management_api import ManagementCase
+from mqtt_case import LASTING, MqttCase
 from mqtt_wire import HANGS_S, Message
 from raw_stomp import RawStomp
-
-LASTING = {"session-expiry": 3600}
-
-
-class Device:
-    """It has a Paho client, and a queue of what that receives."""
-
-    def __init__(self, port, version=paho.MQTTv5, web=False, context=None):
-        self.events = queue.Queue()
-        self.client = paho.Client(protocol=version, transport="websockets" if web else "tcp")
-        self.client.on_connect = lambda _, __, ___, code, *more: self.events.put(code)
-        self.client.on_subscribe = lambda *_: self.events.put("subscribed")
-        self.client.on_message = lambda _, __, message: self.events.put(message)
-        self.client.ws_set_options("/ws" if version == paho.MQTTv5 else "/ws/")
-        if context:
-            self.client.tls_set_context(context)
-        self.client.connect("127.0.0.1", port, keepalive=3600)
-        self.client.loop_start()
-        assert self.take() == 0
-
-    def close(self):
-        self.client.disconnect()
-        self.client.loop_stop()
-
-    def take(self):
-        return self.events.get(timeout=HANGS_S)
-
-    def subscribe(self, topic, qos):
-        self.client.subscribe(topic, qos)
-        assert self.take() == "subscribed"
-
-
-class MqttCase(ManagementCase):
-    durable = True
-    settings = ("management.tcp.port=0", "management.tcp.ip=127.0.0.1",
-                "mqtt.listeners.tcp.1=127.0.0.1:0", "web_mqtt.tcp.listener=127.0.0.1:0",
-                "stomp.listeners.tcp.1=127.0.0.1:0")
-
-    def port(self, protocol="mqtt"):
-        listeners = self.get("/overview")["listeners"]
-        return next(one["port"] for one in listeners if one["protocol"] == protocol)
-
-    def restart_with(self, *settings):
-        self.assertEqual(0, self.broker.stop())
-        self.broker.settings += settings
-        self.broker.start()
-
-    def device(self, protocol="mqtt", **options):
-        device = Device(self.port(protocol), web="web" in protocol, **options)
-        self.addCleanup(device.close)
-        return device
-
-    def open(self, level=5):
-        client = wire.Connection(self.port(), level)
-        self.addCleanup(client.close)
-        return client
-
-    def client(self, name, level=5, present=False, **options):
-        client = self.open(level)
-        self.assertEqual((present, 0), client.connect(name, **options))
-        return client
-
-    def publish(self, client, topic, payload="x", retain=False, properties=None):
-        """Publishes with QoS 1, and returns the reason code."""
-        client.send(client.publish_bytes(Message(topic, payload, 1, retain, 7, properties)))
-        return (client.expect(wire.PUBACK).body + b"\0")[2]
-
-    def receive(self, client, acknowledges=True):
-        message = client.message_of(client.expect(wire.PUBLISH))
-        if message.qos == 1 and acknowledges:
-            client.send(wire.acknowledgement(wire.PUBACK, message.packet_id))
-        return message
-
-    def is_closed(self, client, reason=None):
-        if reason is not None:
-            self.assertEqual(reason, client.expect(wire.DISCONNECT).body[0])
-        self.assertRaises(ConnectionError, client.read)
-
-    def disconnect(self, client, properties=None):
-        body = b"\0" + client.properties(properties) if properties else b""
-        client.send(wire.packet(wire.DISCONNECT, body))
-        self.is_closed(client)
-
-    def queues(self):
-        return {one["name"]: one for one in self.get("/queues") if one["name"].startswith("mqtt-")}
-
-    def eventually(self, condition):
-        deadline = time.monotonic() + HANGS_S
-        while not condition():
-            self.assertLess(time.monotonic(), deadline)
-            time.sleep(0.02)
 
 
 @needs_own_broker
@@ -207,13 +115,29 @@ class Topics(MqttCase):
                          [self.receive(reader).topic for _ in range(4)])
         self.assertEqual(0x10, self.publish(writer, "nobody/listens"))
 
-    def test_dots(self):
-        for settings, topic in (((), b"v1/0/a"), (("mqtt.preserve_dots=true",), b"v1.0/a")):
-            self.restart_with(*settings)
-            reader = self.client("reader")
-            reader.subscribe({"v1.0/+": 1})
-            self.publish(self.client("writer"), "v1.0/a")
-            self.assertEqual(topic, self.receive(reader).topic)
+    def test_dots_stay_if_the_filter_matches_the_topic_as_it_was_published(self):
+        writer = self.client("writer")
+        self.publish(writer, "v1.0/kept", retain=True)
+        expected = {"v1.0/+": "v1.0/", "#": "v1.0/", "v1/0/+": "v1/0/", "+/+/+": "v1/0/"}
+        for number, (topic_filter, start) in enumerate(expected.items()):
+            reader = self.client(f"reader{number}", properties=LASTING)
+            reader.subscribe({topic_filter: 1})
+            self.assertEqual(f"{start}kept".encode(), self.receive(reader).topic)
+            self.disconnect(reader)
+        self.publish(writer, "v1.0/a")
+        self.publish(writer, "v1/0/b")
+        self.restart_with()
+        for number, start in enumerate(expected.values()):
+            reader = self.client(f"reader{number}", present=True, clean=False, properties=LASTING)
+            self.assertEqual([f"{start}a".encode(), b"v1/0/b"],
+                             [self.receive(reader).topic for _ in range(2)])
+
+    def test_preserved_dots(self):
+        self.restart_with("mqtt.preserve_dots=true")
+        reader = self.client("reader")
+        reader.subscribe({"v1.0/+": 1})
+        self.publish(self.client("writer"), "v1.0/a")
+        self.assertEqual(b"v1.0/a", self.receive(reader).topic)
 
     def test_retained_messages_match_wildcards_and_survive_a_restart(self):
         writer = self.client("writer")

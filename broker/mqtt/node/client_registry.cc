@@ -1,4 +1,4 @@
-#include "broker/mqtt/client_registry.h"
+#include "broker/mqtt/node/client_registry.h"
 
 #include "protocol/base/byte_reader.h"
 #include "protocol/base/byte_writer.h"
@@ -64,6 +64,7 @@ void ClientRegistry::on_relayed(const Relayed& relayed, cluster::NodeId self) {
 }
 
 void ClientRegistry::on_peer_claim(const Bytes& key, const Debt& debt, bool yields_conflict) {
+    if (hooks_.on_peer_claim) hooks_.on_peer_claim(key);
     Entry& entry = entries_[key];
     // Two claims have crossed if the peer made its own before it saw this node's. The node with the
     // higher ID wins, and the other one evicts its client.

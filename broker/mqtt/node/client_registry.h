@@ -3,7 +3,7 @@
 // docs/internals/mqtt.md has the messages between nodes.
 #pragma once
 
-#include "broker/core/api/turn.h"
+#include "broker/mqtt/session/host.h"
 
 #include <functional>
 #include <map>
@@ -14,13 +14,6 @@ namespace lvt::broker::mqtt {
 /// The messages between the registries of two nodes start with this byte.
 inline constexpr std::uint8_t kRegistryService = 2;
 
-struct ClientAddress {
-    LaneIndex lane = 0;
-    SessionId session;
-
-    bool operator==(const ClientAddress&) const = default;
-};
-
 /// One thread uses it.
 class ClientRegistry {
 public:
@@ -29,6 +22,8 @@ public:
         std::function<void(const ClientAddress&)> admit;
         std::function<void(const ClientAddress&)> evict;
         std::function<void(cluster::NodeId, Bytes)> relay;
+        /// It gets the key of each claim that a peer makes. It may be null.
+        std::function<void(const Bytes&)> on_peer_claim = nullptr;
     };
 
     explicit ClientRegistry(Hooks hooks) : hooks_(std::move(hooks)) {}
@@ -38,6 +33,15 @@ public:
         const Bytes& key, const ClientAddress& client, const std::vector<cluster::NodeId>& peers);
     void release(const Bytes& key, const ClientAddress& client);
     void on_relayed(const Relayed& relayed, cluster::NodeId self);
+
+    /// Returns true if a connection of this node has the key, or waits for it.
+    bool is_claimed(const Bytes& key) const { return entries_.contains(key); }
+    /// Calls visit(key, client) for each claim.
+    template <class Visit>
+    void for_each(const Visit& visit) const {
+        for (const auto& [key, entry] : entries_)
+            for (const Claim& claim : entry.claims) visit(key, claim.client);
+    }
 
 private:
     struct Claim {

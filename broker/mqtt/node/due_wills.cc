@@ -1,0 +1,135 @@
+#include "broker/mqtt/node/due_wills.h"
+
+#include "broker/core/api/tables.h"
+#include "broker/core/definitions/lost_queues.h"
+#include "broker/core/queue/key_table.h"
+#include "broker/mqtt/mapping/message_mapping.h"
+#include "protocol/amqp/properties.h"
+#include "protocol/base/log_text.h"
+
+namespace lvt::broker::mqtt {
+namespace {
+
+/// A node that stops erases its records within this time, and a client that has moved replaces its own.
+constexpr Milliseconds kWillGrace{2'000};
+/// A claim is followed by its record within this time.
+constexpr Milliseconds kClaimGrace{5'000};
+/// A test can advance the message clock at any time.
+constexpr Milliseconds kWaitingWillCheck{250};
+
+std::uint64_t epoch_of(const KeyTable::Entry& entry) {
+    return amqp::Properties(entry.properties()).timestamp().value_or(0);
+}
+
+}  // namespace
+
+void DueWills::on_tick() {
+    if (parts_.tables.is_stopping()) return waiting_.clear();
+    auto tokens = process_tokens(parts_.topology());
+    const bool has_new_orphans = std::exchange(tokens_, tokens) != tokens;
+    std::erase_if(tables_, [&](auto& one) {
+        const QueueEntry* const table = parts_.session_table(one.first);
+        return !table || !table->here;
+    });
+    is_behind_ = false;
+    for (auto& [vhost, table] : tables_)
+        if (has_new_orphans) table.seen = 0;
+    for (const auto& [vhost, host] : parts_.topology().vhosts()) {
+        const QueueEntry* const entry = host->find_queue(kSessionTable);
+        if (!entry || !entry->here) continue;
+        const Queue* const queue = parts_.led_session_table(vhost);
+        if (queue) look_at(vhost, *queue);
+        is_behind_ |= !queue;
+    }
+    for (auto at = waiting_.begin(); at != waiting_.end();)
+        at = publish_if_due(at->first, at->second) ? std::next(at) : waiting_.erase(at);
+}
+
+std::optional<Milliseconds> DueWills::next_deadline() const {
+    if (waiting_.empty() && !is_behind_) return std::nullopt;
+    return parts_.now.monotonic + kWaitingWillCheck;
+}
+
+void DueWills::postpone(const Bytes& key) {
+    const auto found = waiting_.find(key);
+    if (found != waiting_.end()) found->second.not_before = parts_.now.monotonic + kClaimGrace;
+}
+
+void DueWills::look_at(const Bytes& vhost, const Queue& queue) {
+    const Milliseconds now = parts_.now.monotonic;
+    Table& table = tables_[vhost];
+    if (table.uid != queue.uid || table.served_since != queue.served_since)
+        table = {queue.uid, queue.served_since, 0, now + kWillGrace};
+    const KeyTable::Entries& entries = queue.table->entries();
+    for (auto at = entries.rbegin(); at != entries.rend() && at->seq > table.seen; ++at) {
+        if (!at->key().starts_with(kWillKeyPrefix)) continue;
+        const std::optional<StoredWill> will = StoredWill::decode(at->body());
+        if (!will || (will->due_ms == 0 && !own_.is_orphan(*will))) continue;
+        Waiting& waiting = waiting_[ClientName{will->client_id, vhost}.key()];
+        if (waiting.epoch != epoch_of(*at)) {
+            const bool has_ended = will->due_ms != 0;
+            waiting = {
+                epoch_of(*at),
+                has_ended ? will->due_ms
+                          : parts_.message_ms() + std::uint64_t{will->delay_s} * 1000,
+                has_ended ? now : now + kWillGrace};
+        }
+        if (parts_.is_clustered())
+            waiting.not_before = std::max(waiting.not_before, table.settled_at);
+    }
+    if (!entries.empty()) table.seen = entries.back().seq;
+}
+
+bool DueWills::publish_if_due(const Bytes& key, Waiting& waiting) {
+    const ClientName name = ClientName::of(key);
+    if (!tables_.contains(name.vhost)) return false;
+    const bool is_due =
+        waiting.not_before <= parts_.now.monotonic && waiting.due_ms <= parts_.message_ms();
+    const Queue* const queue = is_due ? parts_.led_session_table(name.vhost) : nullptr;
+    if (!queue) return true;
+    const KeyTable::Entry* const entry = queue->table->find(StoredWill::key_of(name.id));
+    if (!entry || epoch_of(*entry) != waiting.epoch) return false;
+    if (waiting.is_published || registry_.is_claimed(key)) return true;
+    const std::optional<StoredWill> will = StoredWill::decode(entry->body());
+    if (!will || (will->due_ms == 0 && !own_.is_orphan(*will))) return false;
+    waiting.is_published = true;
+    publish(key, *will, waiting.epoch);
+    return true;
+}
+
+void DueWills::publish(const Bytes& key, const StoredWill& will, std::uint64_t epoch) {
+    const ClientName name = ClientName::of(key);
+    const MqttConfig& config = parts_.config;
+    // Another node's configuration may have allowed a longer topic.
+    const std::optional<ShortText> routing_key = ShortText::key_of(will.topic, config);
+    if (!routing_key) return own_.update(name, epoch, {});
+    const auto message_for = [&](ShortView exchange) {
+        const MappingOptions options{will.qos == 2 ? random_unique_id(parts_.random) : 0};
+        return message_of(
+            parts_.tables.pool(),
+            will.packet(),
+            exchange,
+            routing_key->view(),
+            options,
+            config,
+            parts_.now.wall);
+    };
+    std::vector<MessagePtr> messages{message_for(ShortView::asserted(config.exchange))};
+    if (will.retain) messages.push_back(message_for(kRetainedTable));
+    const ClientAddress holder{kLane, {}};
+    registry_.claim(key, holder, {});
+    parts_.tables.publish(
+        name.vhost, std::move(messages), [this, key, name, epoch, holder](bool is_accepted) {
+            registry_.release(key, holder);
+            // After a stop, the table's next leader publishes the will.
+            if (!is_accepted && parts_.tables.is_stopping()) return;
+            if (!is_accepted)
+                parts_.log.log(
+                    LogLevel::warning,
+                    "MQTT: the will of client ID '{}' has not reached all of its queues",
+                    log_text(name.id));
+            own_.update(name, epoch, {});
+        });
+}
+
+}  // namespace lvt::broker::mqtt

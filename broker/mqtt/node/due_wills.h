@@ -1,0 +1,59 @@
+// DueWills runs at the leader of a session table. It publishes the stored wills whose connections
+// cannot do so: those that wait for their delay, and those of a process that has ended.
+#pragma once
+
+#include "broker/mqtt/node/client_registry.h"
+#include "broker/mqtt/node/own_wills.h"
+
+namespace lvt::broker::mqtt {
+
+class DueWills {
+public:
+    /// While a will is published, the registry has a claim with this lane, so that a new connection
+    /// of the client comes after it.
+    static constexpr LaneIndex kLane = UINT16_MAX;
+
+    DueWills(ServiceParts& parts, OwnWills& own, ClientRegistry& registry)
+        : parts_(parts), own_(own), registry_(registry) {}
+
+    void on_tick();
+    /// Returns a monotonic time, or nothing if only a new record can cause work.
+    std::optional<Milliseconds> next_deadline() const;
+    /// Holds the will back for a while, because its client is connecting at another node.
+    void postpone(const Bytes& key);
+
+private:
+    struct Table {
+        storage::QueueUid uid;
+        std::uint64_t served_since = 0;
+        /// All entries up to this one have been looked at.
+        storage::Seq seen = 0;
+        /// The writes that have waited for this leader have arrived by this monotonic time.
+        Milliseconds settled_at{0};
+    };
+    struct Waiting {
+        std::uint64_t epoch = 0;
+        /// This is a time of the message clock.
+        std::uint64_t due_ms = 0;
+        /// This is a monotonic time.
+        Milliseconds not_before{0};
+        bool is_published = false;
+    };
+
+    void look_at(const Bytes& vhost, const Queue& queue);
+    /// Returns false if the record is gone, or has nothing more to wait for.
+    bool publish_if_due(const Bytes& key, Waiting& waiting);
+    void publish(const Bytes& key, const StoredWill& will, std::uint64_t epoch);
+
+    ServiceParts& parts_;
+    OwnWills& own_;
+    ClientRegistry& registry_;
+    std::map<Bytes, Table> tables_;
+    /// The key is that of a ClientName.
+    std::map<Bytes, Waiting> waiting_;
+    std::map<cluster::NodeId, Bytes> tokens_;
+    /// A table of this node was not ready in the last tick.
+    bool is_behind_ = false;
+};
+
+}  // namespace lvt::broker::mqtt

@@ -1,0 +1,182 @@
+#include "broker/mqtt/node/node_host.h"
+
+#include "broker/core/api/tables.h"
+#include "broker/core/topology/topology.h"
+#include "broker/mqtt/session/stored_session.h"
+
+#include <boost/json/parse.hpp>
+
+namespace lvt::broker::mqtt {
+namespace {
+
+/// A member of a cluster ticks at this interval, and a single node only while it has work.
+constexpr Milliseconds kTickInterval{500};
+/// This is less than the time for which other nodes wait for the answer to a claim.
+constexpr Milliseconds kPauseMin{2'500};
+
+}  // namespace
+
+NodeHost::NodeHost(
+    Core& core, const MqttConfig& config, Random& random, LogSink& log, Hooks hooks,
+    std::uint32_t first_slot)
+    : core_(core),
+      hooks_(std::move(hooks)),
+      parts_{core, config, random, log, TableClient(first_slot)},
+      // Each call of the registry is a turn of its own, so its hooks may call the core.
+      registry_({
+          [this](const ClientAddress& client) { notify(client, Notice::admitted); },
+          [this](const ClientAddress& client) { notify(client, Notice::evicted); },
+          [this](cluster::NodeId peer, Bytes bytes) { core_.relay(peer, std::move(bytes)); },
+          [this](const Bytes& key) { due_wills_.postpone(key); },
+      }) {
+    parts_.notify = [this](const ClientAddress& client, Notice notice) { notify(client, notice); };
+    parts_.change = [this](ChangeDefinitions change, std::function<void(bool)> done) {
+        hooks_.administer(
+            std::move(change), [this, done = std::move(done)](const AdminReply& reply) {
+                run([done, is_done = reply.outcome == AdminOutcome::done] { done(is_done); });
+            });
+    };
+    arm(Milliseconds(0));
+}
+
+void NodeHost::run(std::function<void()> work) {
+    hooks_.call([this, work = std::move(work)](Core& /*core*/, Time now) {
+        parts_.now = now;
+        work();
+        if (CommandBatch commands = parts_.tables.take_commands(); !commands.empty())
+            hooks_.submit(std::move(commands));
+    });
+}
+
+void NodeHost::notify(const ClientAddress& client, Notice notice) const {
+    if (client.lane != DueWills::kLane) hooks_.give(client.lane, effect_of(client.session, notice));
+}
+
+void NodeHost::claim(Bytes key, ClientAddress client, bool is_generated) {
+    run([this, key = std::move(key), client, is_generated] {
+        // Earlier versions would pass the message to SQS.
+        const bool asks =
+            is_clustered_ && !is_generated && core_.topology().supports(FeatureLevel::v0_4);
+        registry_.claim(key, client, asks ? hooks_.peers() : std::vector<cluster::NodeId>());
+    });
+}
+
+void NodeHost::release(Bytes key, ClientAddress client, std::optional<StoredWill> waiting) {
+    run([this, key = std::move(key), client, waiting = std::move(waiting)] {
+        own_wills_.finish(client, waiting);
+        registry_.release(key, client);
+    });
+}
+
+void NodeHost::store_will(Bytes key, ClientAddress client, StoredWill will) {
+    run([this, key = std::move(key), client, will = std::move(will)] {
+        own_wills_.store(ClientName::of(key), client, will);
+    });
+}
+
+void NodeHost::cancel_will(Bytes key) {
+    run([this, key = std::move(key)] { own_wills_.cancel(ClientName::of(key)); });
+}
+
+void NodeHost::check_will(ClientAddress client) {
+    run([this, client] { own_wills_.check(client); });
+}
+
+void NodeHost::check_group(Bytes key, ClientAddress client, Bytes filter) {
+    run([this, key = std::move(key), client, filter = std::move(filter)] {
+        // A leader of an earlier version cannot search the entries of all sessions.
+        if (!core_.topology().supports(FeatureLevel::v0_5))
+            return notify(client, Notice::group_is_kept);
+        const auto has_member = std::make_shared<bool>(false);
+        const auto visit = [has_member](const Message& /*entry*/) {
+            *has_member = true;
+            return false;
+        };
+        const auto answer = [this, client, has_member](bool is_read) {
+            notify(
+                client,
+                is_read && !*has_member ? Notice::group_is_abandoned : Notice::group_is_kept);
+        };
+        const Bytes pattern = "*." + StoredSession::subscription_key(filter);
+        parts_.tables.read(ClientName::of(key).vhost, kSessionTable, pattern, {}, visit, answer);
+    });
+}
+
+void NodeHost::with_tables(std::function<void(ServiceParts&)> work) {
+    run([this, work = std::move(work)] { work(parts_); });
+}
+
+bool NodeHost::has_paused(Milliseconds since, Milliseconds now) const {
+    return is_clustered_ && (now - kPauseMin > last_tick_.load() || resumed_at_.load() > since);
+}
+
+void NodeHost::on_effects(EffectBatch& effects) {
+    // A posted function must be copyable.
+    run([this, batch = std::make_shared<EffectBatch>(std::exchange(effects, {}))] {
+        parts_.tables.on_effects(*batch);
+        // A write may have made a will due, and a session may be idle now.
+        arm(parts_.now.monotonic + kTickInterval);
+    });
+}
+
+void NodeHost::on_relayed(const Relayed& relayed) {
+    run([this, relayed] { registry_.on_relayed(relayed, core_.topology().node()); });
+}
+
+void NodeHost::on_change() {
+    read_mapping(kVhostsByPort, by_port_);
+    read_mapping(kVhostsByCertificate, by_certificate_);
+    if (exchange_watch_.look()) run([this] { tick(); });
+}
+
+void NodeHost::arm(Milliseconds time) {
+    if (next_tick_ && *next_tick_ <= time) return;
+    next_tick_ = time;
+    hooks_.arm(time);
+}
+
+void NodeHost::on_timer() {
+    run([this] {
+        next_tick_.reset();
+        tick();
+    });
+}
+
+void NodeHost::tick() {
+    const Milliseconds now = parts_.now.monotonic;
+    if (now - kPauseMin > last_tick_.load()) resumed_at_ = now;
+    last_tick_ = now;
+    parts_.tables.close_idle_sessions();
+    own_wills_.on_tick();
+    due_wills_.on_tick();
+    exchange_watch_.restore();
+    if (const auto due = due_wills_.next_deadline()) arm(*due);
+    if (is_clustered_ || own_wills_.needs_tick() || exchange_watch_.has_work() ||
+        parts_.tables.has_idle_sessions())
+        arm(now + kTickInterval);
+}
+
+std::optional<Bytes> NodeHost::mapped_vhost(ByteView parameter, ByteView name) const {
+    const std::lock_guard lock(mutex_);
+    const auto& vhosts = (parameter == kVhostsByPort ? by_port_ : by_certificate_).vhosts;
+    const auto found = vhosts.find(name);
+    return found == vhosts.end() ? std::nullopt : std::optional(found->second);
+}
+
+void NodeHost::read_mapping(ByteView parameter, Mapping& mapping) {
+    const auto& all = core_.topology().global_parameters();
+    const auto found = all.find(parameter);
+    const ByteView json = found == all.end() ? ByteView() : found->second;
+    if (json == mapping.json) return;
+    mapping.json = json;
+    boost::system::error_code error;
+    const boost::json::value value = boost::json::parse(mapping.json, error);
+    const std::lock_guard lock(mutex_);
+    mapping.vhosts.clear();
+    if (!value.is_object()) return;
+    for (const auto& entry : value.get_object())
+        if (const auto* const vhost = entry.value().if_string())
+            mapping.vhosts.emplace(ByteView(entry.key()), ByteView(*vhost));
+}
+
+}  // namespace lvt::broker::mqtt

@@ -1,0 +1,97 @@
+// These parts of Session end a connection, and decide about its will.
+#include "broker/mqtt/session/session.h"
+
+namespace lvt::broker::mqtt {
+namespace {
+
+constexpr Milliseconds kOversizeLinger{1'000};
+constexpr Milliseconds kDrainTimeout{10'000};
+
+}  // namespace
+
+void Session::close_with(ChannelId /*channel*/, const amqp::AmqpError& error) {
+    context_.fail(error);
+    finish_event();
+}
+
+void Session::cancel_consumer(ChannelId /*channel*/, const Bytes& /*tag*/) {
+    apply(ConsumerCancelled{});
+    finish_event();
+}
+
+void Session::report_failure() {
+    const auto& [reason, text] = *context_.failure;
+    const bool is_orderly =
+        reason == Reason::session_taken_over || reason == Reason::server_shutting_down;
+    log(is_orderly ? LogLevel::info : LogLevel::warning, text);
+    context_.report_error(ChannelId(0), amqp_error_of(*context_.failure));
+    Milliseconds linger = reason == Reason::packet_too_large ? kOversizeLinger : Milliseconds(0);
+    if (state_ == State::running) {
+        context_.answer(encode_disconnect(context_.version, reason));
+    } else {
+        context_.answer(encode_connack(context_.version, connack_reason(reason)));
+        // A connection gets one attempt, and holds its admission for the delay, as in AMQP.
+        if (state_ == State::logging_in && reason == Reason::bad_credentials)
+            linger = context_.options.login_failure_delay;
+    }
+    end(linger);
+}
+
+void Session::on_disconnect() {
+    has_lost_socket_ = true;
+    if (state_ < State::running) end();
+    if (state_ == State::running) context_.deadline = context_.now.monotonic + kDrainTimeout;
+    finish_event();
+    if (state_ == State::ended) context_.deadline.reset();
+}
+
+void Session::end(Milliseconds linger) {
+    if (state_ != State::running) will_.reset();
+    // The inbox sends nothing after a failure, and nothing may follow a DISCONNECT.
+    context_.fail(Reason::success, {});
+    const Milliseconds now = context_.now.monotonic;
+    // A stopping node does not wait for the others, unless it has a reason to doubt.
+    const bool is_stopping = context_.failure->reason == Reason::server_shutting_down &&
+                             !context_.host.has_paused(verified_at_, now);
+    if (will_ && context_.host.is_clustered() && !is_stopping) {
+        will_check_ = WillCheck::awaited;
+        context_.host.check_will(context_.address());
+    }
+    state_ = State::draining;
+    next_search_.reset();
+    context_.deadline = now + kDrainTimeout;
+    if (awaits_answers()) return;
+    close_in_core();
+    lingers_ = linger > Milliseconds(0);
+    if (lingers_) context_.deadline = now + linger;
+}
+
+bool Session::awaits_answers() const {
+    // The close discards the publishes that an alarm has blocked.
+    return will_check_ == WillCheck::awaited ||
+           (inbox_.has_unrecorded_publishes() &&
+            (!will_ || context_.core.blocked_reason().empty()));
+}
+
+void Session::close_in_core() {
+    state_ = State::ended;
+    context_.deadline = context_.now.monotonic + context_.options.close_timeout;
+    if (!context_.core.is_active()) return;
+    if (will_) {
+        will_->limit_delay(queues_.expiry_s());
+        if (will_check_ == WillCheck::confirmed && will_->publish(context_, inbox_)) will_.reset();
+    }
+    // The queues may belong to a newer connection by now.
+    if (!context_.host.has_paused(verified_at_, context_.now.monotonic)) queues_.close();
+    context_.core.close(outbox_.close());
+}
+
+void Session::on_closed_in_core() {
+    if (context_.claimed_key.empty()) return;
+    context_.host.release(
+        std::exchange(context_.claimed_key, {}),
+        context_.address(),
+        will_ ? std::optional(will_->record()) : std::nullopt);
+}
+
+}  // namespace lvt::broker::mqtt

@@ -1,0 +1,233 @@
+// Real MQTT sessions in the simulated cluster, through crashes, stops, hangs and partitions. The
+// ledger is what the devices have sent and were told.
+#include "broker/core/definitions/lost_queues.h"
+#include "tests/broker/core/support/sim_cluster.h"
+#include "tests/broker/mqtt/sim_devices.h"
+#include "tests/storage/seeds.h"
+
+#include <gtest/gtest.h>
+
+#include <list>
+
+namespace lvt::broker::mqtt {
+namespace {
+
+constexpr std::size_t kNodes = 3;
+constexpr Milliseconds kStep{10};
+
+SimClusterOptions cluster_options(std::uint64_t seed) {
+    SimClusterOptions out;
+    out.nodes = kNodes;
+    out.seed = seed;
+    out.shards = out.exact_timers = true;
+    out.core.replicate = Replicate::durable;
+    return out;
+}
+
+class World {
+public:
+    explicit World(std::uint64_t seed) : random_(seed), cluster_(cluster_options(seed)) {
+        cluster_.node(0).begin(ChangeDefinitions{{RaiseFeatureLevel{kFeatureLevel}}, {}});
+        cluster_.run();
+        for (std::size_t node = 0; node < kNodes; ++node) start_mqtt(node);
+    }
+
+    void play() {
+        devices_.push_back(&receiver_);
+        ASSERT_TRUE(run_until([this] { return receiver_.is_subscribed; }));
+        for (const char* const topic : {"numbers/qos2", "numbers/same"})
+            devices_.push_back(&senders_.emplace_back(topic, 2, false));
+        devices_.push_back(&senders_.emplace_back("numbers/qos1", 1, false));
+        devices_.push_back(&senders_.emplace_back("state", 1, true));
+        for (int plug = 0; plug < 6; ++plug)
+            devices_.push_back(&plugs_.emplace_back(fmt::format("plug{}", plug), plug % 2 == 0));
+        for (int round = 0; round < 4; ++round) {
+            for (SimSender& sender : senders_) sender.limit += 40;
+            run(kStep * (2 + pick(12)));
+            disturb(pick(kNodes));
+            ASSERT_TRUE(run_until([this] { return is_calm(); })) << story_;
+        }
+        // The last wills follow their keep-alive.
+        run(Milliseconds(15'000));
+        check_numbers();
+        check_retained();
+    }
+
+private:
+    std::size_t pick(std::size_t below) { return static_cast<std::size_t>(random_() % below); }
+
+    void start_mqtt(std::size_t node) {
+        std::vector<cluster::NodeId> peers;
+        for (std::size_t other = 0; other < kNodes; ++other)
+            if (other != node) peers.emplace_back(other + 1);
+        mqtt_[node].emplace(cluster_.node(node), std::move(peers), random_());
+    }
+
+    /// Each step lets time pass, and ends in the middle of the cluster's work.
+    void run(Milliseconds time) {
+        const auto dial = [this](std::shared_ptr<SimSocket> socket) {
+            std::size_t node = pick(kNodes);
+            if (!mqtt_[node] || node == away_) node = (node + 1) % kNodes;
+            mqtt_[node]->connect(std::move(socket));
+        };
+        for (Milliseconds passed{0}; passed < time; passed += kStep) {
+            cluster_.advance(kStep);
+            now_ += kStep;
+            for (SimDevice* const device : devices_) device->step(now_, dial);
+            for (std::size_t node = 0; node < kNodes; ++node)
+                if (mqtt_[node] && !cluster_.is_frozen(node)) mqtt_[node]->poll();
+            cluster_.run(pick(150));
+        }
+    }
+
+    bool run_until(const std::function<bool()>& is_done) {
+        for (int step = 0; step < 6000 && !is_done(); ++step) run(kStep);
+        return is_done();
+    }
+
+    bool is_calm() const {
+        const auto is_done = [](const SimSender& one) { return one.completed == one.limit; };
+        const auto is_settled = [](const SimPlug& one) {
+            return one.is_off() || one.is_announced();
+        };
+        return std::ranges::all_of(senders_, is_done) && std::ranges::all_of(plugs_, is_settled);
+    }
+
+    void disturb(std::size_t node) {
+        SimPlug& plug =
+            *std::next(plugs_.begin(), static_cast<std::ptrdiff_t>(pick(plugs_.size())));
+        if (plug.is_announced() && pick(2) == 0) plug.switch_off();
+        const auto record = [&](const char* event) {
+            story_ += fmt::format("{} of node {}; ", event, node);
+        };
+        switch (pick(6)) {
+            case 0:
+                record("dropped sockets instead");
+                for (SimDevice* const device : devices_) device->drop();
+                return;
+            case 1:
+                record("stop");
+                cluster_.node(node).inner_work.emplace_back([&broker = cluster_.node(node)] {
+                    broker.core().begin_stop(broker.clock().now());
+                });
+                away_ = node;
+                EXPECT_TRUE(run_until([&] { return cluster_.node(node).core().stopped(); }));
+                return crash(node);
+            case 2:
+                record("crash");
+                return crash(node);
+            case 3:
+                record("short hang");
+                return hang(node, Milliseconds(9'000));
+            case 4:
+                record("long hang");
+                return hang(node, Milliseconds(10'000), true);
+            default:
+                record("partition");
+                isolate(node);
+                run(Milliseconds(12'000));
+                return reconnect(node);
+        }
+    }
+
+    void crash(std::size_t node) {
+        const ClusterNode process{cluster::NodeId(node + 1), cluster_.node(node).starts()};
+        mqtt_[node].reset();
+        cluster_.crash(node, pick(3));
+        if (pick(2) == 0) {
+            report_lost(node, process);
+            run(Milliseconds(4'000));
+        }
+        reconnect(node);
+        SimBroker& broker = cluster_.node(node);
+        broker.core().on_joined(broker.clock().now());
+        broker.end_turn();
+        start_mqtt(node);
+    }
+
+    void hang(std::size_t node, Milliseconds time, bool is_given_up = false) {
+        cluster_.freeze(node);
+        away_ = node;
+        run(time);
+        if (is_given_up) {
+            isolate(node);
+            run(Milliseconds(pick(8) * 1'000));
+        }
+        cluster_.wake(node);
+        if (is_given_up) run(kStep * pick(20));
+        reconnect(node);
+    }
+
+    void isolate(std::size_t node) {
+        away_ = node;
+        cluster_.hold_metadata(node, true);
+        for (std::size_t other = 0; other < kNodes; ++other)
+            if (other != node) cluster_.cut(node, other);
+        report_lost(node, {cluster::NodeId(node + 1), cluster_.node(node).starts()});
+    }
+
+    void reconnect(std::size_t node) {
+        away_ = kNodes;
+        cluster_.hold_metadata(node, false);
+        for (std::size_t other = 0; other < kNodes; ++other)
+            if (other != node && !cluster_.joined(node, other)) cluster_.join(node, other);
+    }
+
+    /// This is what FailureResponse does at the leader of the cluster.
+    void report_lost(std::size_t node, ClusterNode process) {
+        const std::size_t survivor = (node + 1) % kNodes;
+        const Topology& topology = cluster_.node(survivor).core().topology();
+        mqtt_[survivor]->administer(
+            ChangeDefinitions{delete_transient_queues(topology, process), {}},
+            [](const AdminReply&) {});
+    }
+
+    void check_numbers() {
+        std::vector<Bytes> expected;
+        expected.reserve(static_cast<std::size_t>(senders_.front().limit));
+        for (int number = 0; number < senders_.front().limit; ++number)
+            expected.push_back(std::to_string(number));
+        EXPECT_EQ(receiver_.payloads["numbers/qos2"], expected) << story_;
+        EXPECT_EQ(receiver_.payloads["numbers/same"].size(), expected.size()) << story_;
+        const std::vector<Bytes>& once_or_more = receiver_.payloads["numbers/qos1"];
+        EXPECT_EQ(
+            std::set(once_or_more.begin(), once_or_more.end()),
+            std::set(expected.begin(), expected.end()))
+            << story_;
+    }
+
+    void check_retained() {
+        std::map<Bytes, std::vector<Bytes>> expected;
+        for (int number = 0; number < senders_.back().limit; ++number)
+            expected[fmt::format("state/{}", number)] = {std::to_string(number)};
+        for (const SimPlug& plug : plugs_)
+            expected["status/" + plug.id()] = {plug.is_off() ? "offline" : "online"};
+        devices_.push_back(&reader_);
+        run(Milliseconds(1'000));
+        for (const auto& [topic, payloads] : expected)
+            EXPECT_EQ(reader_.payloads[topic], payloads) << topic << ": " << story_;
+    }
+
+    std::mt19937_64 random_;
+    SimCluster cluster_;
+    std::array<std::optional<SimMqttNode>, kNodes> mqtt_;
+    Milliseconds now_{0};
+    /// New connections avoid this node.
+    std::size_t away_ = kNodes;
+    Bytes story_;
+    SimReceiver receiver_{"receiver", false, "numbers/+"};
+    SimReceiver reader_{"reader", true, "#"};
+    std::list<SimSender> senders_;
+    std::list<SimPlug> plugs_;
+    std::vector<SimDevice*> devices_;
+};
+
+TEST(MqttSimulation, AccountsForMessagesWillsAndRetainedValues) {
+    for (const std::uint64_t seed : storage::seeds(40)) {
+        SCOPED_TRACE(fmt::format("LEVERET_SEED={}", seed));
+        World(seed).play();
+    }
+}
+
+}  // namespace
+}  // namespace lvt::broker::mqtt

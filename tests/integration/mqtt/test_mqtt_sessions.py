@@ -1,0 +1,229 @@
+"""What outlasts an MQTT connection: wills, QoS 2, bindings, and the operator's view of them."""
+
+from urllib.parse import quote
+
+import pika
+
+import mqtt_wire as wire
+from leveret_broker import main, needs_own_broker
+from mqtt_case import LASTING, MqttCase
+from mqtt_wire import Message
+
+RESUMED = {"present": True, "clean": False, "properties": LASTING}
+
+
+def unsubscribe(client, topic_filter):
+    client.send(wire.packet(wire.UNSUBSCRIBE, b"\0\1\0" + wire.text(topic_filter)))
+    client.expect(wire.UNSUBACK)
+
+
+@needs_own_broker
+class Wills(MqttCase):
+    def watcher(self):
+        client = self.client("watcher", properties=LASTING)
+        client.subscribe({"gone/#": 1})
+        return client
+
+    def will_of(self, client_id):
+        return self.get(f"/mqtt/clients/%2F/{client_id}")["will"]
+
+    def test_a_restart_after_a_crash_publishes_the_wills_of_those_who_stay_away(self):
+        self.disconnect(self.watcher())
+        self.disconnect(self.client("polite", will=Message("gone/polite", "never", 1)))
+        for name in ("away", "back", "without"):
+            self.client(name, will=Message(f"gone/{name}", name, 1, True))
+        self.broker.kill()
+        self.broker.start()
+        self.client("back", will=Message("gone/back", "again", 1))
+        self.client("without")
+        watcher = self.client("watcher", **RESUMED)
+        self.assertEqual(b"away", self.receive(watcher).payload)
+        self.eventually(lambda: self.will_of("away") is None)
+        self.publish(self.client("last"), "gone/end", "end")
+        self.assertEqual(b"end", self.receive(watcher).payload)
+        retained = self.get("/mqtt/retained/%2F")["messages"]
+        self.assertEqual(["gone/away"], [one["topic"] for one in retained])
+
+    def test_a_stop_publishes_each_will_once(self):
+        self.disconnect(self.watcher())
+        self.client("c", will=Message("gone/c", "will", 1))
+        self.restart_with()
+        self.assertIsNone(self.will_of("c"))
+        self.assertEqual(1, self.queues()["mqtt-subscription-watcherqos1"]["messages"])
+
+    def test_a_retained_will_waits_for_its_delay_and_a_reconnection_cancels_it(self):
+        watcher = self.watcher()
+        for name, delay in (("cancelled", 3000), ("late", 1)):
+            will = Message(f"gone/{name}", name, 1, True, properties={"will-delay": delay})
+            self.client(name, will=will, properties=LASTING).close()
+        self.assertEqual(b"late", self.receive(watcher).payload)
+        self.assertIn("due_at", self.will_of("cancelled"))
+        self.client("cancelled", **RESUMED)
+        self.eventually(lambda: self.will_of("cancelled") is None)
+
+    def test_a_delayed_will_of_qos_0_survives_a_restart(self):
+        will = Message("gone/c", "will", properties={"will-delay": 3000})
+        self.client("c", will=will, properties=LASTING).close()
+        self.eventually(lambda: "mqtt-will-c" in self.queues())
+        self.restart_with()
+        self.assertEqual(1, self.queues()["mqtt-will-c"]["messages"])
+
+    def test_a_will_without_permission_is_not_stored(self):
+        self.add_user("ann")
+        self.done(201, "PUT", "/topic-permissions/%2F/ann",
+                  {"exchange": "amq.topic", "write": "^own", "read": ".*"})
+        self.client("c", login=("ann", "pw"), will=Message("gone/c", "forbidden"))
+        self.assertIsNone(self.will_of("c"))
+
+    def test_an_alarm_does_not_hide_that_a_blocked_client_is_gone(self):
+        self.restart_with("disk_free_limit.absolute=1000000GB")
+        self.eventually(lambda: self.get("/nodes")[0]["disk_free_alarm"])
+        watcher = self.watcher()
+        writer = self.client("w", will=Message("gone/w", "will", 1))
+        writer.send(writer.publish_bytes(Message("t", "held")))
+        self.broker.await_log("is blocked")
+        writer.send(writer.publish_bytes(Message("t", "x" * 20_000)) * 3)
+        writer.close()
+        self.assertEqual(b"will", self.receive(watcher).payload)
+
+
+@needs_own_broker
+class ExactlyOnce(MqttCase):
+    FULL = {"max-length": 0, "overflow": "reject-publish"}
+
+    def setUp(self):
+        super().setUp()
+        self.reader = self.client("reader", properties=LASTING)
+        self.reader.subscribe({"t": 1})
+
+    def send(self, present=False):
+        writer = self.client("w", level=4, clean=False, present=present)
+        writer.send(writer.publish_bytes(Message("t", "once", 2, False, 9)))
+        return writer
+
+    def received(self):
+        self.publish(self.client("last"), "t", "end")
+        return list(iter(lambda: self.receive(self.reader).payload, b"end"))
+
+    def test_the_full_queue_of_one_subscriber_does_not_reject_a_message_for_several(self):
+        absent = self.client("absent", properties=LASTING)
+        absent.subscribe({"t": 1, "only": 1})
+        self.disconnect(absent)
+        self.done(201, "PUT", "/policies/%2F/full", {"pattern": "absent", "definition": self.FULL})
+        self.send().expect(wire.PUBREC)
+        self.assertEqual([b"once"], self.received())
+        self.assertEqual(0x83, self.publish(self.reader, "only"))
+
+    def test_a_rejected_packet_is_not_repeated_to_the_subscribers(self):
+        channel = self.connect().channel()
+        channel.queue_declare("full", arguments={"x-" + k: v for k, v in self.FULL.items()})
+        channel.queue_bind("full", "amq.topic", "t")
+        self.is_closed(self.send())
+        self.is_closed(self.send(present=True))
+        channel.queue_delete("full")
+        self.send(present=True).expect(wire.PUBREC)
+        self.assertEqual([b"once"], self.received())
+
+    def test_a_reused_packet_id_and_a_copy_from_amqp_are_new_messages(self):
+        channel = self.connect().channel()
+        channel.queue_declare("copies", arguments={"x-max-length": 9, "x-overflow": "reject-publish"})
+        channel.queue_bind("copies", "amq.topic", "t")
+        for present in (False, True):
+            writer = self.send(present)
+            writer.expect(wire.PUBREC)
+            writer.send(wire.acknowledgement(wire.PUBREL, 9))
+            writer.expect(wire.PUBCOMP)
+        _, properties, body = channel.basic_get("copies", auto_ack=True)
+        self.assertEqual(["x-mqtt-qos2-id"], list(properties.headers))
+        channel.confirm_delivery()
+        channel.basic_publish("amq.topic", "t", body, properties)
+        self.assertEqual([b"once"] * 3, self.received())
+
+    def test_a_delivery_that_expires_in_flight_is_released(self):
+        self.reader.subscribe({"brief": 2})
+        self.connect().channel().basic_publish("amq.topic", "brief", b"x", pika.BasicProperties(
+            delivery_mode=2, expiration="1000", headers={"x-mqtt-qos2-id": 1}))
+        packet_id = self.receive(self.reader).packet_id
+        self.reader.close()
+        self.eventually(lambda: self.queues()["mqtt-subscription-readerqos1"]["messages"] == 0)
+        self.assertEqual(packet_id, self.client("reader", **RESUMED).expect(wire.PUBREL).packet_id)
+
+
+@needs_own_broker
+class Bindings(MqttCase):
+    def test_subscriptions_survive_a_recreated_exchange(self):
+        declaration = {"type": "topic", "durable": True}
+        self.done(201, "PUT", "/exchanges/%2F/devices", declaration)
+        self.restart_with("mqtt.exchange=devices")
+        clean, absent = self.client("clean"), self.client("absent", properties=LASTING)
+        for client in (clean, absent):
+            client.subscribe({"a": 0, "b/+": 1, "$share/g/c": 1})
+        self.disconnect(absent)
+        bindings = "/exchanges/%2F/devices/bindings/source"
+        before = self.get(bindings)
+        self.done(204, "DELETE", "/exchanges/%2F/devices")
+        self.done(201, "PUT", "/exchanges/%2F/devices", declaration)
+        self.eventually(lambda: self.get(bindings) == before)
+        self.assertEqual(5, len(before))
+
+    def test_one_denied_filter_among_many_leaves_the_others_bound(self):
+        self.restart_with("mqtt.disconnect_on_unauthorized=false")
+        self.add_user("ann")
+        self.done(201, "PUT", "/topic-permissions/%2F/ann",
+                  {"exchange": "amq.topic", "write": ".*", "read": "^own"})
+        client = self.client("c", login=("ann", "pw"))
+        filters = {f"own/{number}": number % 2 for number in range(600)} | {"secret": 1}
+        client.send(client.subscribe_bytes(filters))
+        self.assertEqual(b"\0\1" * 300 + b"\x87", client.expect(wire.SUBACK).body[3:])
+        bound = self.get("/exchanges/%2F/amq.topic/bindings/source")
+        self.assertEqual({f"own.{number}" for number in range(600)}, {one["routing_key"] for one in bound})
+
+    def test_a_group_ends_when_its_last_persistent_member_unsubscribes(self):
+        name = "mqtt-subscription-g/jobs-shared"
+        first, second = (self.client(one, properties=LASTING) for one in ("first", "second"))
+        for member in (first, second):
+            member.subscribe({"$share/g/jobs": 1})
+        self.disconnect(second)
+        unsubscribe(first, "$share/g/jobs")
+        self.assertIn(name, self.queues())
+        unsubscribe(self.client("second", **RESUMED), "$share/g/jobs")
+        self.assertNotIn(name, self.queues())
+
+
+@needs_own_broker
+class Views(MqttCase):
+    def test_retained_messages_are_listed_and_deleted(self):
+        writer = self.client("writer")
+        for topic, payload in (("a/1", "one"), ("a/2", b"\xff"), ("v1.0/*", "é" * 3000)):
+            self.publish(writer, topic, payload, retain=True)
+        self.assertEqual({"more": True, "messages": [
+            {"topic": "a/1", "qos": 1, "payload": "one", "payload_encoding": "string",
+             "payload_bytes": 3}]}, self.get("/mqtt/retained/%2F?count=1"))
+        found, = self.get("/mqtt/retained/%2F?filter=%2B/2")["messages"]
+        self.assertEqual(("/w==", "base64"), (found["payload"], found["payload_encoding"]))
+        last = self.get("/mqtt/retained/%2F")["messages"][-1]
+        self.assertEqual(("v1.0/*", "é" * 2048), (last["topic"], last["payload"]))
+        for status, topic in ((204, "v1.0/*"), (404, "v1.0/*"), (404, "a/*"), (400, "a/+")):
+            self.done(status, "DELETE", "/mqtt/retained/%2F/" + quote(topic, safe=""))
+        self.assertEqual(2, len(self.get("/mqtt/retained/%2F")["messages"]))
+        for query in ("count=0", "filter=a%23"):
+            self.get("/mqtt/retained/%2F?" + query, 400)
+        self.add_user("ann", "monitoring")
+        self.get("/mqtt/retained/%2F", 401, user="ann", password="pw")
+
+    def test_a_client_s_subscriptions_session_and_will(self):
+        will = Message("gone", "bye", 1, True)
+        self.client("kept", will=will, properties=LASTING).subscribe({"v1.0/+": 2 | 4})
+        self.client("clean").subscribe({"a/+": 0, "b/#": 1})
+        kept = self.get("/mqtt/clients/%2F/kept")
+        self.assertEqual([{"filter": "v1.0/+", "qos": 2, "no_local": True,
+                           "retain_as_published": False}], kept["subscriptions"])
+        self.assertEqual((3600, "gone", "bye"), (
+            kept["session"]["expiry_interval"], kept["will"]["topic"], kept["will"]["payload"]))
+        clean = self.get("/mqtt/clients/%2F/clean")
+        self.assertEqual((None, None, [{"filter": "a/+", "qos": 0}, {"filter": "b/#", "qos": 1}]),
+                         (clean["session"], clean["will"], clean["subscriptions"]))
+
+
+if __name__ == "__main__":
+    main()
