@@ -6,6 +6,7 @@ import {link, path} from './address.js';
 import {ChannelTable, Consumes} from './channels.js';
 import {bytes, duration, number} from './format.js';
 import {useList} from './lists.js';
+import {MqttClient} from './mqtt.js';
 import {Facts, Trouble, VhostTag, act} from './parts.js';
 
 /** @import {Polled} from './api.js' */
@@ -141,6 +142,8 @@ export function Connection({user, names: [name]}) {
     <section class="card"><h2>Channels</h2>
       ${value?.channels.length === 0 ? html`<p class="dim">It has none open.</p>`
         : html`<${ChannelTable} channels=${value?.channels}/>`}</section>
+    ${connection?.protocol.includes('MQTT') && may(user, 'administrator') && html`
+      <${MqttClient} vhost=${connection.vhost} id=${connection.client_properties.client_id}/>`}
     <${Consumes} consumers=${value?.consumers}/>
     ${connection && html`<section class="card"><h2>About</h2>
       <${Facts} facts=${factsOf(connection)}/></section>`}

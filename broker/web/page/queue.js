@@ -1,13 +1,14 @@
 // One queue: how it does, who consumes it, what is in it.
 
 import {html, useEffect, useRef, useState} from './libraries.js';
-import {Refusal, ask, usePolled} from './api.js';
+import {Refusal, ask, may, usePolled} from './api.js';
 import {change, link, only, path} from './address.js';
 import {WHY_DOWN} from './attention.js';
 import {Bindings} from './bindings.js';
 import {Chart, samplesOf} from './chart.js';
 import {EffectivePolicy} from './effective_policy.js';
 import {counted, duration} from './format.js';
+import {MqttClient, Retained, clientIdOf} from './mqtt.js';
 import {Entries, Facts, Trouble, act, confirmed, lack} from './parts.js';
 import {Publish} from './publish.js';
 import {Consumers, Offsets} from './queue_consumers.js';
@@ -151,7 +152,7 @@ function Actions({at, name, queue, refresh, onPause}) {
 }
 
 /** @param {import('./main.js').ScreenProps} props */
-export function Queue({names: [vhost, name], query}) {
+export function Queue({user, names: [vhost, name], query}) {
   const at = `/queues${path(vhost, name)}`;
   const seen = useRef(/** @type {Map<string, import('./chart.js').Samples>} */ (new Map())).current;
   /** @type {Polled<Api.Queue>} */
@@ -198,6 +199,11 @@ export function Queue({names: [vhost, name], query}) {
     empty="Only the default exchange leads here, by the queue's name."/>`;
   if (queue?.state === 'down')
     return html`${title}<${Unavailable}/>${bindings}<${About} queue=${queue}/>`;
+  const showsMqtt = may(user, 'administrator');
+  const clientId = clientIdOf(name);
+  if (showsMqtt && name === 'amq.mqtt.retained')
+    return html`${title}<${Retained} vhost=${vhost} query=${query}/>
+      ${queue && html`<${About} queue=${queue}/>`}`;
   return html`${title}
     ${queue?.paused && html`<${Paused} why=${lack(queue.rights, 'configure')}
       onResume=${() => pause(false)}/>`}
@@ -217,6 +223,7 @@ export function Queue({names: [vhost, name], query}) {
     </div>
     ${queue && isStream && html`<${Offsets} at=${at} queue=${queue} refresh=${refresh}/>`}
     ${queue?.consumer_details && html`<${Consumers} consumers=${queue.consumer_details}/>`}
+    ${showsMqtt && clientId && html`<${MqttClient} vhost=${vhost} id=${clientId}/>`}
     <${Messages} at=${at} vhost=${vhost} name=${name} query=${query} isStream=${isStream}
       total=${queue?.messages_ready ?? 0} rights=${queue?.rights} onMoved=${refresh}/>
     <${Publish} vhost=${vhost} queue=${name} onSent=${refresh}/>
