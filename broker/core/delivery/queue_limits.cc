@@ -130,8 +130,8 @@ std::optional<Milliseconds> QueueLimits::ack_timeout(const Queue& queue) const {
 }
 
 void QueueLimits::touch(Queue& queue) {
-    if (!queue.entry.settings.expires_ms) return;
     queue.last_used = core_.elapsed();
+    if (!queue.entry.settings.expires_ms) return;
     arm(queue, core_.now.monotonic + Milliseconds(*queue.entry.settings.expires_ms));
 }
 

@@ -17,6 +17,7 @@
 #include "broker/core/delivery/table_runs.h"
 #include "broker/core/message/message_copy.h"
 #include "broker/core/message/reply_to.h"
+#include "broker/core/methods/clean_group.h"
 #include "broker/core/methods/queue_methods.h"
 #include "broker/core/methods/tracer.h"
 #include "broker/core/methods/transactions.h"
@@ -295,13 +296,12 @@ Queue* BasicMethods::cancel(ChannelState& channel, Consumer& consumer, const Can
     return queue;
 }
 
-bool BasicMethods::is_done_with(const Queue& queue) {
+bool BasicMethods::is_done_with(const Queue& queue) const {
     const QueueEntry& entry = queue.entry;
-    if (!entry.auto_delete || !queue.had_consumer || !queue.consumers.empty()) return false;
-    if (!entry.name.starts_with(kSessionQueuePrefix) || !entry.name.ends_with(kSharedQueueSuffix))
-        return true;
-    const auto expires = entry.arguments.find("x-expires");
-    return expires && expires->integer() == std::int64_t{kCleanGroupExpirySeconds} * 1000;
+    if (!queue.had_consumer || !queue.consumers.empty()) return false;
+    // The consumers of a replicated queue continue at the next leader when this node stops.
+    if (entry.replicated && core_.stopping) return false;
+    return entry.auto_delete || is_clean_group(entry.name, entry.arguments);
 }
 
 void BasicMethods::queue_lost_consumer(Queue& queue) {

@@ -76,7 +76,7 @@ private:
     Consumer& add_consumer(ChannelState& channel, Queue& queue, const Consume& command);
     Queue* cancel(ChannelState& channel, Consumer& consumer, const Cancel& command);
     /// Returns true if the queue is auto-delete and has lost its last consumer.
-    static bool is_done_with(const Queue& queue);
+    bool is_done_with(const Queue& queue) const;
     void deliver_to_get(ChannelState& channel, Queue& queue, bool no_ack);
 
     CoreContext& core_;

@@ -13,6 +13,7 @@
 #include "broker/core/delivery/queue_limits.h"
 #include "broker/core/delivery/resent_publishes.h"
 #include "broker/core/message/reply_to.h"
+#include "broker/core/methods/clean_group.h"
 #include "broker/core/methods/event_access.h"
 #include "broker/core/remote/remote_queues.h"
 #include "broker/core/replication/shard_placement.h"
@@ -213,6 +214,7 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) 
     const QueueEntry* const queue = vhost.find_queue(declare.queue);
     if (!queue) return make(channel, declare);
     if (session.traits.stores_state && queue->persistent && !declare.auto_delete &&
+        !is_clean_group(queue->name, declare.arguments) &&
         queue->name.starts_with(kSessionQueuePrefix) &&
         changes_only_expiry(declare.arguments, queue->arguments))
         return change_expiry(channel, *queue, declare);

@@ -12,6 +12,9 @@ namespace {
 /// A will that the table has not taken is written again at this interval.
 constexpr Milliseconds kStoreInterval{5'000};
 
+/// This is less than the time for which another node waits for the answer to its claim.
+constexpr Milliseconds kNewestTime{2'500};
+
 std::uint64_t new_token(Random& random) { return random.next() >> 1 | 1; }
 
 }  // namespace
@@ -39,6 +42,7 @@ void OwnWills::store(const ClientName& name, const ClientAddress& client, Stored
     const std::uint64_t noise = parts_.random.next() >> (64 - kWillEpochRandomBits);
     last_epoch_ = std::max(last_epoch_ + 1, parts_.message_ms() << kWillEpochRandomBits | noise);
     Record& record = records_[key_of(client)] = {name, client, last_epoch_};
+    record.newest_until = parts_.now.monotonic + kNewestTime;
     write(record, unstored_[key_of(client)] = std::move(will));
 }
 
@@ -60,10 +64,27 @@ void OwnWills::write(Record& record, StoredWill will) {
         const QueueEntry* const table = parts_.session_table(found->second.name.vhost);
         if (table) found->second.table = table->uid;
         if (is_stored) unstored_.erase(found->first);
+        if (!is_stored && parts_.now.monotonic < found->second.newest_until)
+            return overtake(found->second);
         parts_.notify(client, is_stored ? Notice::will_stored : Notice::will_not_stored);
     };
     parts_.tables.write(
         record.name.vhost, entry(record.name.id, record.epoch, will.encode(), false), on_written);
+}
+
+void OwnWills::overtake(const Record& rejected) {
+    read_epoch(rejected.name, [this, client = rejected.client](std::optional<std::uint64_t> epoch) {
+        const auto found = records_.find(key_of(client));
+        if (found == records_.end() || !unstored_.contains(found->first)) return;
+        Record& record = found->second;
+        if (record.is_being_written) return;
+        const bool is_newest = parts_.now.monotonic < std::exchange(record.newest_until, {});
+        if (!is_newest || epoch <= record.epoch)
+            return parts_.notify(client, Notice::will_not_stored);
+        // The clock of the client's previous node was ahead.
+        record.epoch = epoch.value_or(0) + 1;
+        write(record, unstored_.at(found->first));
+    });
 }
 
 void OwnWills::write_unstored() {

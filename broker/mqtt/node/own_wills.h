@@ -42,6 +42,8 @@ private:
         /// This table has confirmed the record.
         storage::QueueUid table = {};
         bool is_being_written = false;
+        /// Until this time, the connection is the newest one, whatever the epoch in the table says.
+        Milliseconds newest_until{0};
     };
     struct Update {
         ClientName name;
@@ -58,6 +60,8 @@ private:
     /// `done` gets the epoch of the record, which is 0 if there is none. It gets nothing after a failure.
     void read_epoch(const ClientName& name, std::function<void(std::optional<std::uint64_t>)> done);
     void write(Record& record, StoredWill will);
+    /// Writes the record again with a higher epoch, if the table has rejected it for its epoch.
+    void overtake(const Record& rejected);
     void write_unstored();
     void retry(const Update& one);
     std::uint64_t token_of(cluster::NodeId node) const;

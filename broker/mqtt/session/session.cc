@@ -39,6 +39,8 @@ void Session::take_input(ByteView input) {
 }
 
 bool Session::accepts_input() const {
+    if (state_ == State::claiming && handshake_->listens_for_end)
+        return input_.size() < kLookAheadBytesMax;
     if (!looks_ahead()) return takes_packets() && !is_throttled_ && !inbox_.is_full();
     // The end of the socket would discard the publishes before a DISCONNECT.
     return state_ == State::running && !has_waiting_disconnect_ &&
@@ -204,7 +206,7 @@ void Session::apply(const Throttle& throttle) {
 void Session::on_notice(Notice notice) {
     switch (notice) {
         case Notice::admitted:
-            if (state_ == State::claiming) open();
+            if (state_ == State::claiming) continue_claim();
             return;
         case Notice::evicted:
             return context_.fail(

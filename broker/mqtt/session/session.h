@@ -37,6 +37,10 @@ private:
         Bytes vhost;
         amqp::Table client_properties;
         std::optional<Milliseconds> deadline;
+        /// The client may have given up during a pause of this node that ended after this time.
+        Milliseconds checked_at{0};
+        /// Input is read but not handled, so that the end of the socket is noticed.
+        bool listens_for_end = false;
         bool clean_start = false;
         bool has_generated_id = false;
         std::uint32_t requested_expiry_s = 0;
@@ -120,6 +124,8 @@ private:
     /// Sets the deadline of a step, unless the handshake's is earlier.
     void wait_at_most(Milliseconds time);
     void on_handshake_timer();
+    /// Claims the client ID, and when it is called again, opens the session.
+    void continue_claim();
     void open();
     void store_will();
     void accept();

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 namespace lvt::broker::mqtt {
 namespace {
@@ -15,6 +16,10 @@ namespace {
 constexpr Milliseconds kClaimTimeout{3'000};
 /// After this time, a connection goes on although its will may not be stored.
 constexpr Milliseconds kWillTimeout{3'000};
+/// A CONNECT that is read within this time after a pause may have waited during the pause.
+constexpr Milliseconds kBacklogTime{10'000};
+/// This suffices to read a socket to its end, if the client has closed it.
+constexpr Milliseconds kEndOfSocketWait{200};
 constexpr Milliseconds kLockedQueueRetry{200};
 /// The ID is part of each message of a client that uses No Local.
 constexpr std::size_t kClientIdBytesMax = 4096;
@@ -51,6 +56,7 @@ void Session::handle(const ConnectPacket& packet) {
     const Properties& properties = packet.properties;
     handshake_ = std::make_unique<Handshake>();
     handshake_->deadline = context_.deadline;
+    handshake_->checked_at = std::max(context_.now.monotonic - kBacklogTime, Milliseconds(0));
     handshake_->clean_start = packet.clean_start;
     if (properties.text(PropertyId::authentication_method))
         return context_.fail(
@@ -175,6 +181,19 @@ void Session::apply(const VhostOpened& /*opened*/) {
         fmt::format("user '{}' opens vhost '{}'", context_.core.user(), handshake_->vhost));
     renew_deadline();
     state_ = State::claiming;
+    continue_claim();
+}
+
+void Session::continue_claim() {
+    // The kernel accepts connections for a node that hangs. If their clients have gone elsewhere
+    // meanwhile, these connections must not take the sessions back.
+    const Milliseconds now = context_.now.monotonic;
+    if (context_.host.has_paused(std::exchange(handshake_->checked_at, now), now)) {
+        handshake_->listens_for_end = true;
+        return wait_at_most(kEndOfSocketWait);
+    }
+    if (!context_.claimed_key.empty()) return open();
+    context_.deadline = handshake_->deadline;
     context_.claimed_key = ClientName{context_.client_id, handshake_->vhost}.key();
     context_.host.claim(context_.claimed_key, context_.address(), handshake_->has_generated_id);
     if (context_.host.is_clustered()) wait_at_most(kClaimTimeout);
@@ -193,7 +212,8 @@ void Session::wait_at_most(Milliseconds time) {
 }
 
 void Session::on_handshake_timer() {
-    if (state_ == State::claiming && context_.deadline != handshake_->deadline) return open();
+    if (state_ == State::claiming && context_.deadline != handshake_->deadline)
+        return continue_claim();
     if (state_ == State::storing_will) return accept();
     // A client that has sent nothing is a probe.
     if (context_.stats->recv_oct == 0) return end();

@@ -40,13 +40,11 @@ amqp::QueueDeclare SessionQueues::shared_declaration(ByteView filter) const {
     const TopicFilter parts = *parse_filter(filter);
     const MqttConfig& config = context_.config;
     const bool is_kept = context_.is_stored || config.uses_quorum_queues;
-    amqp::QueueDeclare queue = declaration(
+    return declaration(
         shared_queue_name(parts.group, parts.filter),
         true,
         is_kept ? std::max(config.session_expiry_max_s, 2 * kCleanGroupExpirySeconds)
                 : kCleanGroupExpirySeconds);
-    queue.auto_delete = !is_kept;
-    return queue;
 }
 
 void SessionQueues::declare(amqp::QueueDeclare method, Done done) {

@@ -1,12 +1,15 @@
 """MQTT in a cluster: sessions and retained messages through a failover, takeovers and wills."""
 
+import signal
+import socket
 import subprocess
+import time
 
 import leveret_broker
 from cluster_nodes import Cluster, Node, OperateCase, PortHolder, await_true
 from leveret_broker import needs_own_broker
 from mqtt_devices import Fleet, read_retained
-from mqtt_wire import DISCONNECT, PUBACK, PUBLISH, Connection, Message
+from mqtt_wire import CONNECT, DISCONNECT, PUBACK, PUBLISH, Connection, Message, packet, text
 
 SESSION_TAKEN_OVER = 0x8E
 
@@ -71,6 +74,37 @@ class ClusterMqtt(OperateCase):
             victim.await_ready()
         fleet.check_qos_2_came_once()
 
+    def test_a_group_of_clean_workers_outlives_the_node_of_its_first_member(self):
+        queue = "mqtt-subscription-g/jobs-shared"
+        workers = {}
+        for node in self.nodes:
+            workers[node] = self.connect(node, node.name)[0]
+            workers[node].subscribe({"$share/g/jobs": 1})
+        leader = self.queue_leader(self.members, queue)
+        staying, leaving = self.others(self.members, leader)
+        workers[leaving].close()
+        leader.stop()
+        await_true(lambda: f"{queue}\t1\n" in self.ctl(staying, "list_queues", "name", "consumers"),
+                   staying.log)
+        writer, worker = self.connect(leaving, "writer")[0], workers[staying]
+        writer.send(writer.publish_bytes(Message("jobs", "job", qos=1, packet_id=1)))
+        self.assertEqual(b"job", worker.message_of(worker.expect(PUBLISH)).payload)
+        worker.close()
+        await_true(lambda: queue not in self.ctl(staying, "list_queues"), staying.log)
+
+    def test_a_connect_that_was_abandoned_at_a_hung_node_has_no_effect(self):
+        hung, other, _ = self.nodes
+        self.connect(other, "device", will=Message("status", "offline"))
+        self.queue_leader(self.members, "amq.mqtt.sessions")
+        hung.broker.process.send_signal(signal.SIGSTOP)
+        with socket.create_connection(("127.0.0.1", self.ports[hung])) as abandoned:
+            abandoned.sendall(packet(CONNECT, text("MQTT") + b"\4\2\0\0" + text("device")))
+        time.sleep(3)
+        device, _ = self.connect(other, "device")
+        hung.broker.process.send_signal(signal.SIGCONT)
+        self.connect(hung, "later")
+        device.subscribe({"commands": 0})
+
     def test_the_survivors_publish_the_wills_of_a_crashed_node(self):
         first, second, third = self.nodes
         for name in ("away", "back"):
@@ -81,7 +115,7 @@ class ClusterMqtt(OperateCase):
         self.connect(second, "back", will=Message("status/back", "offline", 1, True))
         self.assertEqual(b"status/back", watcher.message_of(watcher.read()).topic)
         first.broker.kill()
-        topics = (watcher.message_of(packet).topic for packet in iter(watcher.read, None))
+        topics = (watcher.message_of(one).topic for one in iter(watcher.read, None))
         self.assertEqual(b"status/away", next(one for one in topics if one != b"status/back"))
 
     def test_a_takeover_at_another_node_publishes_the_will_and_keeps_the_session(self):
@@ -117,7 +151,7 @@ class ClusterMqtt(OperateCase):
         # With --global it closes only this node's connections, and so not the watcher's.
         self.ctl(first, "close_all_connections", "--global", "maintenance")
         # An election may repeat the retained message.
-        payloads = (watcher.message_of(packet).payload for packet in iter(watcher.read, None))
+        payloads = (watcher.message_of(one).payload for one in iter(watcher.read, None))
         self.assertEqual(b"offline", next(one for one in payloads if one != b"online"))
         await_true(lambda: read_retained(self.ports[second], "status/#", 1) ==
                    {"status/device": "offline"}, second.log)
