@@ -7,6 +7,7 @@
 #include "broker/management/json/definitions.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/json/table_json.h"
+#include "broker/management/views/definition_rows.h"
 
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
@@ -199,73 +200,51 @@ void show_users(const ControlRequest& request) {
 }
 
 void show_vhosts(const ControlRequest& request) {
-    json::array rows;
-    for (const auto& [name, vhost] : request.topology().vhosts()) {
-        const VhostDefinitions& about = request.topology().definitions(name);
-        const Bytes& type = about.default_queue_type;
-        rows.push_back(json::object{
-            {"name", json_text(name)},
-            {"description", json_text(about.description)},
-            {"tags", json_texts(about.tags)},
-            {"default_queue_type", json_text(type.empty() ? "undefined" : type)},
-            {"protected_from_deletion", is_protected(request.topology(), name)},
-            {"tracing", vhost->tracing}});
-    }
-    request.reply(std::move(rows));
+    JsonRows rows;
+    for (const auto& [name, vhost] : request.topology().vhosts())
+        rows.push_back(vhost_row(request.topology(), *vhost));
+    request.reply_rows(std::move(rows));
 }
 
 void show_policies(bool of_operator, const ControlRequest& request) {
     if (!request.require_vhost()) return;
-    JsonRows rows = policy_rows(request.topology(), request.vhost(), of_operator);
-    for (json::object& row : rows) row["definition"] = json::serialize(row.at("definition"));
-    request.reply(json::array(rows.begin(), rows.end()));
+    request.reply_rows(policy_rows(request.topology(), request.vhost(), of_operator), "definition");
 }
 
 template <auto RowsOf>
 void show_vhost_permissions(const ControlRequest& request) {
-    if (!request.require_vhost()) return;
-    const JsonRows rows = RowsOf(request.topology(), {}, request.vhost());
-    request.reply(json::array(rows.begin(), rows.end()));
+    if (request.require_vhost())
+        request.reply_rows(RowsOf(request.topology(), {}, request.vhost()));
 }
 
 template <auto RowsOf>
 void show_user_permissions(const ControlRequest& request) {
     const Bytes user = request.word(0);
     if (!request.topology().find_user(user)) return fail_for_user(request, user, Wording::limits);
-    const JsonRows rows = RowsOf(request.topology(), user, {});
-    request.reply(json::array(rows.begin(), rows.end()));
+    request.reply_rows(RowsOf(request.topology(), user, {}));
 }
 
-json::string limits_text(const amqp::Table& limits) {
-    return json::string(json::serialize(json_of(limits)));
+/// Replies with all rows, or else with the limits of the only one, or with `none`.
+void reply_limits(const ControlRequest& request, JsonRows rows, const char* none) {
+    if (!request.option("global"))
+        return request.reply(json::string(rows.empty() ? none : json::serialize(rows[0]["value"])));
+    for (json::object& row : rows) row["limits"] = json::serialize(row.at("value"));
+    request.reply_rows(std::move(rows));
 }
 
 void show_user_limits(const ControlRequest& request) {
-    if (!request.option("global")) {
-        const Bytes name = request.option("user").value_or("guest");
-        const User* const user = request.topology().find_user(name);
-        if (!user) return fail_for_user(request, name, Wording::limits);
-        return request.reply(limits_text(user->limits));
-    }
-    json::array rows;
-    for (const auto& [name, user] : request.topology().users())
-        if (!user.limits.empty())
-            rows.push_back({{"user", json_text(name)}, {"limits", limits_text(user.limits)}});
-    request.reply(std::move(rows));
+    const Bytes name = request.option("user").value_or("guest");
+    const NameFilter user = request.option("global") ? NameFilter() : NameFilter(name);
+    if (user && !request.topology().find_user(name))
+        return fail_for_user(request, name, Wording::limits);
+    reply_limits(request, user_limit_rows(request.topology(), user), "{}");
 }
 
 void show_vhost_limits(const ControlRequest& request) {
-    const Topology& topology = request.topology();
-    if (!request.option("global")) {
-        if (!request.require_vhost()) return;
-        const amqp::Table& limits = topology.definitions(request.vhost()).limits;
-        return request.reply(limits.empty() ? json::string() : limits_text(limits));
-    }
-    json::array rows;
-    for (const auto& [name, vhost] : topology.vhosts())
-        if (const amqp::Table& limits = topology.definitions(name).limits; !limits.empty())
-            rows.push_back({{"vhost", json_text(name)}, {"limits", limits_text(limits)}});
-    request.reply(std::move(rows));
+    const bool of_all = request.option("global").has_value();
+    if (!of_all && !request.require_vhost()) return;
+    const auto vhosts = of_all ? request.node.core.list_vhosts() : std::vector{request.vhost()};
+    reply_limits(request, vhost_limit_rows(request.topology(), vhosts), "");
 }
 
 void export_definitions(const std::string& version, const ControlRequest& request) {

@@ -2,6 +2,7 @@
 #include "broker/config/host/data_dir.h"
 #include "broker/control/verb_groups.h"
 #include "broker/core/topology/topology.h"
+#include "broker/management/json/global_parameters.h"
 #include "broker/management/json/json_values.h"
 #include "broker/member/catch_up_barrier.h"
 #include "broker/node/data_directory.h"
@@ -27,9 +28,24 @@ bool is_inside(const std::filesystem::path& path, const std::filesystem::path& d
            outer.end();
 }
 
-/// Lists the durable queues whose messages a copy of this node lacks, wholly or perhaps in part.
+std::uint64_t size_of_files(const std::filesystem::path& directory) {
+    namespace fs = std::filesystem;
+    std::uint64_t bytes = 0;
+    std::error_code error;
+    fs::recursive_directory_iterator entry(
+        directory, fs::directory_options::skip_permission_denied, error);
+    for (; !error && entry != fs::end(entry); entry.increment(error)) {
+        std::error_code no_size;
+        if (const auto size = entry->file_size(no_size); !no_size) bytes += size;
+    }
+    return bytes;
+}
+
+/// Counts the durable queues in a copy of this node, and lists those whose messages it lacks,
+/// wholly or perhaps in part.
 boost::json::object backup_report(
     const Topology& topology, const CatchUpBarrier::Outcome& outcome) {
+    std::uint64_t kept = 0;
     boost::json::array missing;
     boost::json::array incomplete;
     topology.for_each_entry([&](const QueueEntry& queue) {
@@ -37,12 +53,14 @@ boost::json::object backup_report(
         const bool lags = outcome.lagging.contains(queue.home);
         const bool is_kept = queue.shard != nullptr ? outcome.reached.contains(queue.home)
                                                     : queue.record() != nullptr;
+        kept += queue.persistent && is_kept && queue.delays_for == nullptr ? 1 : 0;
         if (!queue.persistent || (is_kept && !lags)) return;
         (lags ? incomplete : missing)
             .push_back(boost::json::object{
                 {"vhost", json_text(queue.vhost->name())}, {"name", json_text(queue.name)}});
     });
     return {
+        {"queues", kept},
         {"definitions_complete", outcome.has_definitions},
         {"missing_queues", std::move(missing)},
         {"incomplete_queues", std::move(incomplete)}};
@@ -116,12 +134,19 @@ private:
     /// The copy of every message that is settled by now is committed, so the next wait covers it.
     void cut() {
         const storage::Lsn now = source_.store()->health().durable;
+        count_messages();
         source_.barrier.wait_again(
             outcome_, [self = shared_from_this(), now](const Outcome& outcome) {
                 self->cut_ = {now, outcome.reached};
                 self->source_.store()->end_copy(
                     self->accepts(outcome) ? std::optional(now) : std::nullopt);
             });
+    }
+
+    void count_messages() {
+        request_.topology().for_each_entry([this](const QueueEntry& queue) {
+            if (const QueueRecord* const record = queue.record()) messages_ += record->count();
+        });
     }
 
     /// Runs on the store's thread. It uses `cut_` only after end_copy().
@@ -133,6 +158,7 @@ private:
             if (is_usable && has_protocols_) made = mark_protocols(target_);
             if (!is_usable) (void)storage::OwnedEntries(target_).remove({storage::EntryRole::data});
         }
+        bytes_ = size_of_files(target_);
         loop_.post([self = shared_from_this(), made, short_logs] {
             self->outcome_.lagging.insert(short_logs.begin(), short_logs.end());
             self->reply(made);
@@ -163,7 +189,15 @@ private:
                 ", so the backup could lack confirmed data. --allow-incomplete copies what the "
                 "node has");
         if (made.has_error()) return request_.fail(made.error().message, kExitSoftware);
-        request_.reply(backup_report(request_.topology(), outcome_));
+        boost::json::object report = backup_report(request_.topology(), outcome_);
+        // A follower's records lack the messages that are still in its logs.
+        if (!is_member_) report["messages"] = messages_;
+        report["bytes"] = bytes_;
+        // The reply does not wait for the record, because a full disk must not fail a backup.
+        if (outcome_.has_definitions && outcome_.lagging.empty())
+            request_.administer(
+                ChangeDefinitions{{note_backup(SystemClock().now().wall)}}, [](const auto&) {});
+        request_.reply(std::move(report));
     }
 
     BackupSource& source_;
@@ -176,6 +210,8 @@ private:
     const ControlRequest request_;
     Outcome outcome_;
     LogCut cut_;
+    std::uint64_t messages_ = 0;
+    std::uint64_t bytes_ = 0;
 };
 
 void make_backup(BackupSource& source, const ControlRequest& request) {

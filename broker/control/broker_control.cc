@@ -207,6 +207,9 @@ private:
         const LogConfig& log = config_.log;
         const std::string console = log.console_to_stdout ? "<stdout>" : "<stderr>";
         json::object out = status();
+        out["node_alarms"] = alarm_rows(
+            cluster_members(hooks_.cluster_status(), config_.node_name, hooks_.node_facts()));
+        out["leveret_version"] = LEVERET_VERSION;
         out["other_listeners"] = std::move(others);
         out["log_location"] = log.file.empty() ? console : log.file.string();
         out["vhosts"] = core_.topology().vhosts().size();
@@ -316,10 +319,9 @@ void BrokerControl::answer_member(
 }
 
 Result<std::unique_ptr<BrokerControl>> BrokerControl::open(
-    const std::filesystem::path& directory,
-    const Config& config, const Core& core, CoreThread& thread, const Clock& clock,
-    ResourceWatch& watch, const std::vector<std::shared_ptr<Listener>>& listeners, RecentLog& log,
-    ControlHooks hooks) {
+    const std::filesystem::path& directory, const Config& config, const Core& core,
+    CoreThread& thread, const Clock& clock, ResourceWatch& watch,
+    const std::vector<std::shared_ptr<Listener>>& listeners, RecentLog& log, ControlHooks hooks) {
     std::unique_ptr<BrokerControl> control(new BrokerControl);
     auto speaks_http = std::move(hooks.speaks_http);
     auto speaks_amqp = std::move(hooks.speaks_amqp);

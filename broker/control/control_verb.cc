@@ -40,6 +40,15 @@ bool ControlRequest::require_vhost() const {
     return false;
 }
 
+void ControlRequest::reply_rows(std::vector<json::object> rows, std::string_view column) const {
+    json::array all;
+    for (json::object& row : rows) {
+        if (json::value* const value = row.if_contains(column)) *value = json::serialize(*value);
+        all.push_back(std::move(row));
+    }
+    reply(std::move(all));
+}
+
 void ControlRequest::fail_for_vhost(ByteView name, int exit_code) const {
     fail(fmt::format("Virtual host '{}' does not exist", name), exit_code);
 }

@@ -65,6 +65,8 @@ struct ControlRequest {
     }
 
     void reply(boost::json::value value = true) const { done({std::move(value), {}, 0}); }
+    /// Replies with rows. A table has no room for the JSON in `column`, so that becomes text.
+    void reply_rows(std::vector<boost::json::object> rows, std::string_view column = {}) const;
     void fail(std::string error, int exit_code = kExitUnavailable) const {
         done(ControlAnswer::refusal(std::move(error), exit_code));
     }

@@ -133,13 +133,14 @@ std::string with_guests_folded(const std::string& array, bool named) {
 template <class Source>
 void list_rows(
     const PidNames& pids, const Source& source, const ControlRequest& request, QueuePlaces places,
-    MemberArrays others = {}) {
+    MemberArrays others = {}, std::shared_ptr<const ExchangeParts> exchange_parts = nullptr) {
     using Row = typename Source::Row;
     const Core& core = request.node.core;
     auto columns = chosen_columns<Row>(request.args);
     if (columns.empty()) return request.fail("unknown column", kExitUsage);
     ColumnContext context{pids};
     context.alarm = core.alarm().any();
+    context.exchange_parts = std::move(exchange_parts);
     if (wants(columns, "messages_unconfirmed")) context.unconfirmed = core.unconfirmed();
     EventLoop& loop = request.node.thread.loop();
     run_listing(
@@ -167,11 +168,27 @@ void list_cluster_rows(const PidNames& pids, const Source& source, const Control
     });
 }
 
-/// Every node has all exchanges and bindings.
-template <class Source>
-void show_definitions(const PidNames& pids, const ControlRequest& request) {
-    const Source source{request.node.core, request.vhost()};
+/// Every node has all bindings.
+void show_bindings(const PidNames& pids, const ControlRequest& request) {
+    const BindingSource source{request.node.core, request.vhost()};
     list_rows(pids, source, request, QueuePlaces(request.node.members.self));
+}
+
+/// Every node has all exchanges, but perhaps not all of their delayed messages.
+void show_exchanges(const PidNames& pids, const ControlRequest& request) {
+    const auto show = [&pids, request](std::vector<MemberSaid> others) {
+        list_rows(
+            pids,
+            ExchangeSource{request.node.core, request.vhost()},
+            request,
+            QueuePlaces(request.node.members.self),
+            {},
+            exchange_parts_of(std::move(others), request.vhost()));
+    };
+    const bool counts = wants(chosen_columns<ExchangeRow>(request.args), "messages_delayed");
+    if (!counts || !request.node.members.ask || request.flag("local")) return show({});
+    const json::array asked{"name", "messages_delayed"};
+    request.ask_members(request.verb, {{"vhost", request.vhost()}, {"columns", asked}}, show);
 }
 
 template <class Source>
@@ -201,8 +218,7 @@ void show_channels(const PidNames& pids, const ControlRequest& request) {
 }
 
 void show_deprecated_features(const ControlRequest& request) {
-    const std::vector<json::object> rows = deprecated_feature_rows(request.node.core);
-    request.reply(json::array(rows.begin(), rows.end()));
+    request.reply_rows(deprecated_feature_rows(request.node.core));
 }
 
 void show_deprecated_uses(const ControlRequest& request) {
@@ -224,8 +240,8 @@ ControlVerbs list_control_verbs(const PidNames& pids) {
     return {
         {"list_queues", bound(show_of_vhost<QueueSource>), ControlVerb::for_members},
         {"list_consumers", bound(show_of_vhost<ConsumerSource>), ControlVerb::for_members},
-        {"list_exchanges", bound(show_definitions<ExchangeSource>)},
-        {"list_bindings", bound(show_definitions<BindingSource>)},
+        {"list_exchanges", bound(show_exchanges), ControlVerb::for_members},
+        {"list_bindings", bound(show_bindings)},
         {"list_connections", bound(show_connections), ControlVerb::for_members},
         {"list_channels", bound(show_channels), ControlVerb::for_members},
         {"list_deprecated_features", show_deprecated_features},

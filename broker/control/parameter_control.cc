@@ -6,7 +6,7 @@
 #include "broker/management/json/global_parameters.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/json/link_parameters.h"
-#include "broker/management/views/feature_flags.h"
+#include "broker/management/views/definition_rows.h"
 
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
@@ -102,39 +102,19 @@ void clear_parameter(const ControlRequest& request) {
 
 void show_parameters(const ControlRequest& request) {
     if (!request.require_vhost()) return;
-    const json::object definitions = write_definitions(request.topology().durable_commands(), "");
-    json::array rows;
-    for (const json::value& one : definitions.at("parameters").as_array()) {
-        json::object row = one.as_object();
-        if (row.at("vhost") != json::value(json_text(request.vhost()))) continue;
-        row["value"] = json::serialize(row.at("value"));
-        rows.push_back(std::move(row));
-    }
-    request.reply(std::move(rows));
+    JsonRows rows = parameter_rows(request.topology(), {request.vhost()}, true);
+    // Scripts expect the limits in the first row.
+    std::ranges::stable_partition(
+        rows, [](const json::object& row) { return row.at("component") == "vhost-limits"; });
+    request.reply_rows(std::move(rows), "value");
 }
 
 void show_global_parameters(const std::string& configured_name, const ControlRequest& request) {
-    const json::value name = json_text(cluster_name(request.topology(), configured_name));
-    json::array rows;
-    rows.push_back(json::object{{"name", kClusterNameParameter}, {"value", json::serialize(name)}});
-    for_each_parameter_of_users(request.topology(), [&](const Bytes& key, const Bytes& value) {
-        if (key != kClusterNameParameter)
-            rows.push_back(json::object{{"name", json_text(key)}, {"value", json_text(value)}});
-    });
-    request.reply(std::move(rows));
+    request.reply_rows(global_parameter_rows(request.topology(), configured_name), "value");
 }
 
 void show_feature_flags(const std::string& version, const ControlRequest& request) {
-    json::array rows;
-    for (const FeatureFlag& one : feature_flags(version))
-        rows.push_back(json::object{
-            {"name", one.name},
-            {"state", "enabled"},
-            {"stability", "stable"},
-            {"provided_by", one.provided_by},
-            {"desc", one.description},
-            {"doc_url", one.guide}});
-    request.reply(std::move(rows));
+    request.reply_rows(feature_flag_rows(version));
 }
 
 }  // namespace

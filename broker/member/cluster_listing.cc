@@ -48,15 +48,6 @@ json::array listeners_json(const MemberFacts& member) {
     return out;
 }
 
-void add_alarms(json::array& out, const MemberFacts& member) {
-    const auto add = [&](const char* resource) {
-        out.push_back(json::object{
-            {"node", member.name}, {"resource", resource}, {"type", "resource_limit"}});
-    };
-    if (member.facts->memory_alarm) add("memory");
-    if (member.facts->disk_alarm) add("disk");
-}
-
 }  // namespace
 
 std::vector<MemberFacts> cluster_members(
@@ -83,7 +74,8 @@ json::object cluster_listing(
     const std::optional<ClusterStatus>& cluster) {
     json::array all;
     json::array running;
-    json::array alarms;
+    json::array alarms = alarm_rows(members);
+    for (json::value& alarm : alarms) alarm.as_object()["type"] = "resource_limit";
     json::object listeners;
     json::object versions;
     json::object maintenance;
@@ -95,7 +87,6 @@ json::object cluster_listing(
         maintenance[one.name] = one.facts && one.facts->under_maintenance ? "marked for maintenance"
                                                                           : "not under maintenance";
         if (!one.facts) continue;
-        add_alarms(alarms, one);
         listeners[one.name] = listeners_json(one);
         versions[one.name] = json::object{
             {"rabbitmq_name", one.facts->product},

@@ -132,7 +132,7 @@ Result<void> ClusterServer::Node::bind(const std::string& wanted) {
     if (const Expected fault = parse_listen_address(wanted, address); !fault.empty())
         return Error{ErrorKind::invalid, "cluster.listener: " + fault};
     Result<std::shared_ptr<Listener>> listener =
-        Listener::bind({address.host, address.port}, loop_, clock_, log_);
+        Listener::bind({address.host, config_.port_to_bind(address.port)}, loop_, clock_, log_);
     if (listener.has_error())
         return Error{
             ErrorKind::invalid, fmt::format("cluster.listener: {}", listener.error().message)};

@@ -1,6 +1,7 @@
 #include "broker/metrics/object_metrics.h"
 
 #include "broker/core/queue/stream_log.h"
+#include "broker/metrics/figures.h"
 
 #include <algorithm>
 
@@ -11,28 +12,6 @@ namespace {
 constexpr auto kCounter = MetricType::counter;
 constexpr auto kGauge = MetricType::gauge;
 
-std::uint64_t load(const std::atomic<std::uint64_t>& counter) {
-    return counter.load(std::memory_order_relaxed);
-}
-
-std::uint64_t ready_in_memory(const QueueEntry& q) {
-    const QueueOrder& order = contents_of(q).order;
-    return order.ready() - order.absent_count();
-}
-
-std::uint64_t capacity(const QueueEntry& q) {
-    const Queue& queue = contents_of(q);
-    if (queue.consumers.empty()) return 0;
-    return queue.order.ready() == 0 || queue.consumers.waits();
-}
-
-std::uint64_t in_hand(const ChannelState& channel) {
-    std::uint64_t count = channel.gets.count();
-    for (const auto& consumer : channel.consumers)
-        if (consumer) count += consumer->unacked.count();
-    return count;
-}
-
 constexpr std::string_view kCoarse = "queue_coarse_metrics";
 constexpr std::string_view kQueue = "queue_metrics";
 constexpr std::string_view kQueueDelivery = "queue_delivery_metrics";
@@ -42,34 +21,34 @@ constexpr ObjectMetric<QueueEntry> kQueueMetrics[] = {
      "queue_messages_ready",
      kGauge,
      "Messages ready to be delivered to consumers",
-     [](const QueueEntry& q) { return listed_ready(contents_of(q)); }},
+     figures::ready},
     {kCoarse,
      "queue_messages_unacked",
      kGauge,
      "Messages delivered to consumers but not yet acknowledged",
-     [](const QueueEntry& q) { return std::uint64_t{contents_of(q).unacked}; }},
+     figures::unacked},
     {kCoarse,
      "queue_messages",
      kGauge,
      "Sum of ready and unacknowledged messages - total queue depth",
-     [](const QueueEntry& q) { return listed_ready(contents_of(q)) + contents_of(q).unacked; }},
+     figures::messages},
     {"queue_consumer_count",
      "queue_consumers",
      kGauge,
      "Consumers on a queue",
-     [](const QueueEntry& q) { return std::uint64_t{contents_of(q).consumers.size()}; }},
-    {kQueue, "queue_consumer_capacity", kGauge, "Consumer capacity", capacity},
-    {kQueue, "queue_consumer_utilisation", kGauge, "Same as consumer capacity", capacity},
+     figures::queue_consumers},
+    {kQueue, "queue_consumer_capacity", kGauge, "Consumer capacity", figures::capacity},
+    {kQueue, "queue_consumer_utilisation", kGauge, "Same as consumer capacity", figures::capacity},
     {kQueue,
      "queue_process_memory_bytes",
      kGauge,
      "Memory in bytes used by the queue",
-     [](const QueueEntry& q) { return sizeof(Queue) + contents_of(q).order.resident_bytes(); }},
+     figures::memory_bytes},
     {kQueue,
      "queue_messages_ram",
      kGauge,
      "Ready and unacknowledged messages stored in memory",
-     [](const QueueEntry& q) { return ready_in_memory(q) + contents_of(q).unacked; }},
+     figures::in_memory},
     {kQueue,
      "queue_messages_ram_bytes",
      kGauge,
@@ -79,44 +58,34 @@ constexpr ObjectMetric<QueueEntry> kQueueMetrics[] = {
      "queue_messages_ready_ram",
      kGauge,
      "Ready messages stored in memory",
-     ready_in_memory},
+     figures::ready_in_memory},
     {kQueue,
      "queue_messages_unacked_ram",
      kGauge,
      "Unacknowledged messages stored in memory",
-     [](const QueueEntry& q) { return std::uint64_t{contents_of(q).unacked}; }},
-    {kQueue,
-     "queue_messages_persistent",
-     kGauge,
-     "Persistent messages",
-     [](const QueueEntry& q) { return contents_of(q).persistents.count; }},
+     figures::unacked},
+    {kQueue, "queue_messages_persistent", kGauge, "Persistent messages", figures::persistent},
     {kQueue,
      "queue_messages_persistent_bytes",
      kGauge,
      "Size in bytes of persistent messages",
-     [](const QueueEntry& q) { return contents_of(q).persistents.bytes; }},
+     figures::persistent_body_bytes},
     {kQueue,
      "queue_messages_ready_bytes",
      kGauge,
      "Size in bytes of ready messages",
-     [](const QueueEntry& q) { return contents_of(q).order.ready_body_bytes(); }},
+     figures::ready_body_bytes},
     {kQueue,
      "queue_messages_unacked_bytes",
      kGauge,
      "Size in bytes of all unacknowledged messages",
-     [](const QueueEntry& q) { return contents_of(q).unacked_body_bytes; }},
+     figures::unacked_body_bytes},
     {kQueue,
      "queue_messages_bytes",
      kGauge,
      "Size in bytes of ready and unacknowledged messages",
-     [](const QueueEntry& q) {
-         return contents_of(q).order.ready_body_bytes() + contents_of(q).unacked_body_bytes;
-     }},
-    {kQueue,
-     "queue_messages_paged_out",
-     kGauge,
-     "Messages paged out to disk",
-     [](const QueueEntry& q) { return contents_of(q).order.absent_count(); }},
+     figures::body_bytes},
+    {kQueue, "queue_messages_paged_out", kGauge, "Messages paged out to disk", figures::paged_out},
     {kQueue,
      "queue_messages_paged_out_bytes",
      kGauge,
@@ -218,20 +187,12 @@ constexpr std::string_view kChannelExchange = "channel_exchange_metrics";
 constexpr std::string_view kChannelQueue = "channel_queue_metrics";
 
 constexpr ObjectMetric<ChannelState> kChannelMetrics[] = {
-    {kChannel,
-     "channel_consumers",
-     kGauge,
-     "Consumers on a channel",
-     [](const ChannelState& c) {
-         std::uint64_t count = 0;
-         for (const auto& consumer : c.consumers) count += consumer && consumer->queue;
-         return count;
-     }},
+    {kChannel, "channel_consumers", kGauge, "Consumers on a channel", figures::channel_consumers},
     {kChannel,
      "channel_messages_unacked",
      kGauge,
      "Delivered but not yet acknowledged messages",
-     in_hand},
+     figures::channel_unacked},
     {kChannel,
      "channel_messages_uncommitted",
      kGauge,
@@ -241,11 +202,7 @@ constexpr ObjectMetric<ChannelState> kChannelMetrics[] = {
      "channel_acks_uncommitted",
      kGauge,
      "Message acknowledgements in a transaction not yet committed",
-     [](const ChannelState& c) {
-         std::uint64_t count = 0;
-         for (const Settle& settle : c.transaction.settles) count += settle.count;
-         return count;
-     }},
+     figures::uncommitted_settles},
     {kChannel,
      "consumer_prefetch",
      kGauge,
@@ -323,27 +280,27 @@ constexpr ObjectMetric<SessionState> kConnectionMetrics[] = {
      "connection_incoming_bytes_total",
      kCounter,
      "Total number of bytes received on a connection",
-     [](const SessionState& s) { return load(s.stats->recv_oct); }},
+     figures::traffic<&ConnectionStats::recv_oct>},
     {kConnectionCoarse,
      "connection_outgoing_bytes_total",
      kCounter,
      "Total number of bytes sent on a connection",
-     [](const SessionState& s) { return load(s.stats->send_oct); }},
+     figures::traffic<&ConnectionStats::send_oct>},
     {kConnection,
      "connection_incoming_packets_total",
      kCounter,
      "Total number of packets received on a connection",
-     [](const SessionState& s) { return load(s.stats->recv_cnt); }},
+     figures::traffic<&ConnectionStats::recv_cnt>},
     {kConnection,
      "connection_outgoing_packets_total",
      kCounter,
      "Total number of packets sent on a connection",
-     [](const SessionState& s) { return load(s.stats->send_cnt); }},
+     figures::traffic<&ConnectionStats::send_cnt>},
     {kConnection,
      "connection_pending_packets",
      kGauge,
      "Bytes waiting to be sent on a connection",
-     [](const SessionState& s) { return load(s.stats->send_pend); }},
+     figures::traffic<&ConnectionStats::send_pend>},
     {kConnection,
      "connection_channels",
      kGauge,

@@ -1,6 +1,7 @@
 #include "broker/metrics/scrape.h"
 
 #include "broker/config/feature.h"
+#include "broker/metrics/figures.h"
 #include "broker/metrics/object_metrics.h"
 #include "broker/metrics/raft_metrics.h"
 #include "protocol/base/assert.h"
@@ -39,6 +40,21 @@ std::map<ByteView, std::uint64_t> connections_by_protocol(const Core& core) {
                 if (const ByteView family = session->traits.family; !family.empty())
                     ++counts[family == "amqp" ? "amqp091" : family];
     return counts;
+}
+
+/// Returns how long a client has held the oldest unacknowledged message of this node's queues.
+Milliseconds oldest_unacked_age(const Core& core, Milliseconds elapsed) {
+    Milliseconds age{0};
+    const auto look_at = [&](const ChannelState& channel) {
+        age = std::max(age, figures::oldest_age(channel.gets, elapsed));
+        for (const auto& consumer : channel.consumers)
+            if (consumer) age = std::max(age, figures::oldest_age(consumer->unacked, elapsed));
+    };
+    for (const auto& lane : core.sessions())
+        for (const auto& session : lane)
+            if (session && is_of_client(*session))
+                for (const auto& [id, channel] : session->channels) look_at(*channel);
+    return age;
 }
 
 const char* endpoint_name(ScrapeRequest::Kind kind) {
@@ -94,7 +110,7 @@ public:
             scrape_.request_.vhosts};
     }
     void session(SessionState& session) {
-        if (!connections_.empty())
+        if (!connections_.empty() && !is_guest(session))
             add(connections_, session, label("channel", scrape_.pid_(session.number)));
         for (const auto& [id, channel] : session.channels) {
             const std::string name = label("channel", scrape_.pid_(channel->incarnation));
@@ -104,7 +120,8 @@ public:
     }
     void queue(QueueEntry& queue) {
         const std::string labels = label("vhost", queue.vhost->name()) + label("queue", queue.name);
-        add(queues_, queue, labels);
+        // Zeros for a queue of another node would say that it is empty and has no consumers.
+        if (queue.here) add(queues_, queue, labels);
         if (contents_of(queue).stream) add(streams_, contents_of(queue), labels);
         const auto shard = shards_.find(queue.home);
         if (shard == shards_.end()) return;
@@ -180,6 +197,7 @@ Scrape::Scrape(
     if (wants("auth_attempt_metrics")) add_authentication();
     if (!detailed) {
         add_alarms();
+        add_risks();
         add_totals();
         add_global();
         for (const MetricSource& add : facts_.sources)
@@ -368,6 +386,29 @@ void Scrape::add_alarms() {
         kUntyped,
         "is 1 if memory watermark alarm is in effect",
         memory);
+}
+
+void Scrape::add_risks() {
+    out_.single(
+        "oldest_unacked_message_age_seconds",
+        kScrapeGauge,
+        "Time for which a client has held the oldest unacknowledged message of this node's queues",
+        static_cast<std::uint64_t>(oldest_unacked_age(core_, facts_.elapsed).count() / 1000));
+    out_.single(
+        "storage_problems",
+        kScrapeGauge,
+        "Number of damaged queues and files, and of disks that hang",
+        facts_.storage_problems);
+    out_.single(
+        "certificate_expiry_timestamp_seconds",
+        kScrapeGauge,
+        "Unix time at which the first of the node's certificates expires, or 0 if it has none",
+        facts_.certificate_expiry_s);
+    out_.single(
+        "last_backup_timestamp_seconds",
+        kScrapeGauge,
+        "Unix time of the last complete backup of any node of the cluster, or 0 before the first",
+        facts_.last_backup_s);
 }
 
 void Scrape::add_totals() {

@@ -41,6 +41,12 @@ struct ScrapeFacts {
     std::string cluster_id;
     /// Other members that do not answer.
     std::uint64_t unreachable_peers = 0;
+    /// It is Core::elapsed() at the time of the scrape.
+    Milliseconds elapsed{0};
+    std::uint64_t storage_problems = 0;
+    /// These two are Unix times, or 0 if there is none.
+    std::uint64_t certificate_expiry_s = 0;
+    std::uint64_t last_backup_s = 0;
     /// They add the metrics of the node's services.
     std::vector<MetricSource> sources;
 };
@@ -96,6 +102,7 @@ private:
     void add_churn();
     void add_authentication();
     void add_alarms();
+    void add_risks();
     void add_totals();
     void add_global();
     void add_global_deliveries(const VhostStats& all);

@@ -76,7 +76,7 @@ Result<void> ClientPorts::listen(
         // The port refuses clients until the node is a member and has imported its definitions.
         const ListenerOptions options{
             addresses[i].host,
-            addresses[i].port,
+            config.port_to_bind(addresses[i].port),
             std::max(config.tcp.backlog, 1024),
             tls,
             wants_cluster(config) || !config.load_definitions.empty(),
@@ -211,10 +211,15 @@ void ClientPorts::accept(const Port& port, int fd) {
     handshakes_->take(std::move(arrival), proxied, port.tls);
 }
 
-void ClientPorts::serve_amqp(OwnedFd socket, std::uint16_t port, bool trusted) {
+void ClientPorts::serve_amqp(OwnedFd socket, bool trusted) {
     node_.watch->wake();
+    // The two ends are the connection's name, which must be unique in the whole cluster.
+    const std::string here = wants_cluster(node_.config) ? node_.config.node_name : "127.0.0.1";
     Arrival arrival{
-        std::move(socket), {"127.0.0.1", port, true}, {"127.0.0.1", 0, true}, make_amqp_session};
+        std::move(socket),
+        {"127.0.0.1", ++last_own_port_, true},
+        {here, 0, true},
+        make_amqp_session};
     arrival.owner = trusted;
     hand_over(std::move(arrival));
 }

@@ -9,6 +9,7 @@
 #include "broker/node/node_parts.h"
 #include "broker/session/body_budget.h"
 
+#include <atomic>
 #include <functional>
 #include <map>
 #include <memory>
@@ -74,9 +75,8 @@ public:
     /// Refuses internal clients too, and abandons the handshakes in progress.
     void refuse_clients();
     void close_listeners();
-    /// Serves a client that came through no port. `port` makes the connection's name unique, and
-    /// `trusted` sets PeerInfo::owner.
-    void serve_amqp(OwnedFd socket, std::uint16_t port, bool trusted);
+    /// Serves a client that came through no port. `trusted` sets PeerInfo::owner.
+    void serve_amqp(OwnedFd socket, bool trusted);
     /// Gives the first lane a session without a socket. Returns false if the node accepts no clients.
     [[nodiscard]] bool serve_in_process(SessionFactory make_session);
 
@@ -119,6 +119,7 @@ private:
     std::unique_ptr<BodyBudget> bodies_;
     std::vector<std::unique_ptr<Lane>> lanes_;
     std::size_t next_lane_ = 0;
+    std::atomic<std::uint16_t> last_own_port_{0};
     /// The key is TlsConfig::key.
     std::map<std::string, std::shared_ptr<TlsContext>> tls_;
     /// It is null unless a port needs it.

@@ -43,7 +43,7 @@ Result<void> HttpService::bind_port(const std::optional<ListenAddress>& address,
     if (!address) return {};
     Result<std::shared_ptr<Listener>> listener = Listener::bind(
         {.host = address->host,
-         .port = address->port,
+         .port = parts_.config.port_to_bind(address->port),
          .tls = tls,
          .late = late_,
          .descriptors_end = descriptor_shares(open_files_max()).http_end},

@@ -46,23 +46,45 @@ groups:
       summary: "At this rate, {{ $labels.instance }} has a disk alarm within four hours."
       action: Find the queue or stream that grows, or enlarge the volume.
 
+  # The broker refuses clients at five sixths of its limit, and keeps the rest for its files.
   - alert: LeveretFileDescriptorsLow
-    expr: rabbitmq_process_open_tcp_sockets / rabbitmq_process_max_tcp_sockets > 0.9
+    expr: rabbitmq_process_open_fds / rabbitmq_process_max_fds > 0.75
     for: 5m
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.instance }} has few file descriptors left for new connections."
       action: Look for clients that leak connections, or raise the open file limit.
 
+  # Raise the threshold if a job may take longer than 15 minutes.
   - alert: LeveretConsumersStuck
-    expr: >
-      rabbitmq_queue_messages_unacked > 0 and on (job)
-      sum by (job) (rate(rabbitmq_global_messages_acknowledged_total[5m])) == 0
-    for: 15m
+    expr: rabbitmq_oldest_unacked_message_age_seconds > 15 * 60
     labels: {severity: warning}
     annotations:
-      summary: "Consumers hold messages of {{ $labels.instance }}, and acknowledge none."
-      action: Find them with `leveret ctl list_queues name messages_unacknowledged`.
+      summary: "A consumer has held a message of {{ $labels.instance }} for 15 minutes."
+      action: Find it with `leveret ctl list_channels name messages_unacknowledged`, or on the web page.
+
+  - alert: LeveretDataDamaged
+    expr: rabbitmq_storage_problems > 0
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: "{{ $labels.instance }} has damaged data, or its disk hangs."
+      action: Read the details in `leveret ctl node_health_check`.
+
+  - alert: LeveretCertificateExpiring
+    expr: (rabbitmq_certificate_expiry_timestamp_seconds != 0) - time() < 14 * 86400
+    labels: {severity: warning}
+    annotations:
+      summary: "A certificate of {{ $labels.instance }} expires within two weeks."
+      action: Find it with `leveret ctl certificates`, and replace its file.
+
+  # This rule suits daily backups. It is silent until the first backup.
+  - alert: LeveretBackupOld
+    expr: time() - (rabbitmq_last_backup_timestamp_seconds != 0) > 26 * 3600
+    labels: {severity: warning}
+    annotations:
+      summary: "The last backup that {{ $labels.instance }} knows of is older than a day."
+      action: Run `leveret ctl backup`, and find out why the scheduled one fails.
 
   - alert: LeveretUnroutableMessages
     expr: increase(rabbitmq_global_messages_unroutable_dropped_total[5m]) > 0

@@ -73,7 +73,7 @@ public:
         };
         parts.is_serving = [this] { return node_.clients.is_accepting(); };
         parts.serve = [this](OwnedFd socket, bool trusted) {
-            node_.clients.serve_amqp(std::move(socket), ++last_port_, trusted);
+            node_.clients.serve_amqp(std::move(socket), trusted);
         };
         parts.on_fatal = node_.fail;
         std::error_code error;
@@ -126,7 +126,6 @@ private:
     NodeContext& node_;
     BrokerIdentity identity_;
     std::unique_ptr<LinkSupervisor> links_;
-    std::uint16_t last_port_ = 0;
 };
 
 }  // namespace

@@ -172,6 +172,17 @@ private:
 
     // The core's thread from here on.
 
+    void add_risks(ScrapeFacts& facts) const {
+        facts.elapsed = node_.core->elapsed(node_.message_clock.now());
+        facts.last_backup_s = last_backup_time(node_.core->topology());
+        const NodeFacts node = node_.facts();
+        facts.storage_problems = node.storage_problems.size();
+        if (node.certificates.empty()) return;
+        const auto first = std::ranges::min(node.certificates, {}, &CertificateInUse::not_after);
+        facts.certificate_expiry_s =
+            static_cast<std::uint64_t>(first.not_after.count() / kMillisecondsInASecond);
+    }
+
     void begin(
         const ScrapeRequest& request, ScrapeFacts facts, const ScrapePlace& place,
         const std::shared_ptr<http::MemoryShare>& memory, const http::Respond& respond) {
@@ -180,6 +191,7 @@ private:
         facts.alarm = node_.watch->alarm();
         facts.cluster_name = cluster_name(node_.core->topology(), facts.cluster_name);
         facts.sources = node_.metrics;
+        add_risks(facts);
         auto scrape = std::make_unique<Scrape>(
             *node_.core,
             request,

@@ -1,6 +1,7 @@
 // ObjectWalk: a walk over connections, queues and exchanges in steps, between which anything may change. The core's thread only.
 #pragma once
 
+#include "broker/core/api/guest.h"
 #include "broker/core/context/session_state.h"
 #include "broker/core/topology/topology.h"
 
@@ -23,6 +24,16 @@ bool resume_map(
     return false;
 }
 
+/// Returns whether the session stands for a client of another node.
+inline bool is_guest(const SessionState& session) {
+    return session.internal && session.client_properties.find(kGuestNode);
+}
+
+/// Returns whether the session belongs to a client of this node or of another one.
+inline bool is_of_client(const SessionState& session) {
+    return session.vhost && (!session.internal || is_guest(session));
+}
+
 class ObjectWalk {
 public:
     struct What {
@@ -37,7 +48,7 @@ public:
     ObjectWalk() = default;
     explicit ObjectWalk(What what) : what_(std::move(what)) {}
 
-    /// Sees at most `step` more. Calls see.session(SessionState&) for those that clients have opened, then for each virtual host see.queue(QueueEntry&),
+    /// Sees at most `step` more. Calls see.session(SessionState&) for each is_of_client(), then for each virtual host see.queue(QueueEntry&),
     /// see.exchange(VirtualHost&, Exchange*), null for the default one, and at its end see.vhost(VirtualHost&). True where there is more.
     template <class See>
     bool resume(const Sessions& sessions, const Topology& topology, std::size_t step, See&& see) {
@@ -51,7 +62,7 @@ private:
         for (; lane_ < sessions.size(); ++lane_, slot_ = 0) {
             for (; slot_ < sessions[lane_].size(); ++slot_) {
                 SessionState* const session = sessions[lane_][slot_].get();
-                if (!session || !session->vhost || session->internal) continue;
+                if (!session || !is_of_client(*session)) continue;
                 if (full()) return true;
                 see.session(*session);
             }

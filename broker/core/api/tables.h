@@ -38,8 +38,8 @@ inline constexpr ShortView kWillUpdateType = "update";
 inline constexpr ByteView kSessionQueuePrefix = "mqtt-subscription-";
 /// The queues of shared subscriptions have that prefix and this suffix.
 inline constexpr ByteView kSharedQueueSuffix = "-shared";
-/// A shared subscription's queue is auto-delete, with this x-expires, if a clean session made it. A
-/// persistent session changes x-expires when it joins, and the queue then outlives its consumers.
+/// A shared subscription's queue with this x-expires is deleted with its last consumer, like an
+/// auto-delete queue, but can be replicated. A persistent session changes x-expires when it joins.
 inline constexpr std::uint32_t kCleanGroupExpirySeconds = 30;
 /// With this argument, which is an array, a queue.bind of an MQTT session binds all these keys in one
 /// change of the topology, or none of them.

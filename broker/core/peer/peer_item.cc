@@ -157,6 +157,8 @@ void shard_item_fields(Item& item, Archive& archive) {
         all(item.shard, item.action, item.messages);
     else if constexpr (std::is_same_v<T, PeerRelay>)
         all(item.bytes);
+    else if constexpr (std::is_same_v<T, PeerClientName>)
+        all(item.session, item.name);
     else if constexpr (std::is_same_v<T, StreamStart>)
         all(item.session, item.channel, item.slot, item.place);
     else if constexpr (std::is_same_v<T, StreamAttach>) {
@@ -345,5 +347,6 @@ template void append_peer_item(Bytes&, const PeerRelay&);
 template void append_peer_item(Bytes&, const StreamStart&);
 template void append_peer_item(Bytes&, const StreamAttach&);
 template void append_peer_item(Bytes&, const PeerImport&);
+template void append_peer_item(Bytes&, const PeerClientName&);
 
 }  // namespace lvt::broker

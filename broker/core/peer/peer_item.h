@@ -218,6 +218,12 @@ struct PeerImport {
     std::uint64_t channel = 0;
 };
 
+/// Follows the OpenShadow of a client that has named its connection. Only listings use the name.
+struct PeerClientName {
+    SessionId session;
+    Bytes name;
+};
+
 /// A node says with its first words how many kinds of items it knows, in a PeerDirectReply of this name; earlier versions pass over that, and know
 /// kFirstItems.
 inline constexpr ByteView kItemsKnown = "items";
@@ -235,7 +241,7 @@ using PeerItem = std::variant<
     PeerDirectReply, PeerLeads, PeerAsksShard, PeerShardState, PeerAsksMessages, PeerMessages,
     ShardPublish, PeerNeeds, ShardDeliver, Attach, PeerAttached, ShardGot, PeerFollows, NotLeader,
     PeerAckBarrier, PeerAckBarrierDone, LentPublish, LentDeliver, PeerTransaction, PeerDetached,
-    PeerRelay, StreamStart, StreamAttach, PeerImport>;
+    PeerRelay, StreamStart, StreamAttach, PeerImport, PeerClientName>;
 
 /// The place of `Item` in PeerItem.
 template <class Item, std::size_t index = 0>

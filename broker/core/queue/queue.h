@@ -180,7 +180,7 @@ struct Queue {
     Bytes maker;
     /// Its overflow is one of the reject-publish kinds.
     bool refuses_when_full = false;
-    /// This is CoreContext::elapsed() at the last declare, get or consumer, for x-expires.
+    /// This is CoreContext::elapsed() at the last declare, get or consumer.
     Milliseconds last_used{0};
     /// What is armed for it.
     std::optional<Milliseconds> timer_at;

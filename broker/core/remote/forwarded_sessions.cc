@@ -121,6 +121,12 @@ Result<void> ForwardedSessions::handle(RemoteNode& peer, OpenShadow& item) {
     return {};
 }
 
+Result<void> ForwardedSessions::handle(RemoteNode& peer, PeerClientName& item) {
+    if (SessionState* const forwarded = find_forwarded(peer, item.session))
+        forwarded->client_properties.add_string("connection_name", item.name);
+    return {};
+}
+
 template <class Command>
 Result<void> ForwardedSessions::handle_command(RemoteNode& peer, Command& command) {
     const SessionState* const forwarded = find_forwarded(peer, command.session);

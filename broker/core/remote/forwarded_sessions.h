@@ -20,6 +20,7 @@ public:
         : core_(core), sessions_(sessions), replies_(replies) {}
 
     Result<void> handle(RemoteNode& peer, OpenShadow& item);
+    Result<void> handle(RemoteNode& peer, PeerClientName& item);
     Result<void> handle(RemoteNode& peer, OpenChannel& item);
     Result<void> handle(RemoteNode& peer, CloseChannel& item);
     Result<void> handle(RemoteNode& peer, Perform& item);

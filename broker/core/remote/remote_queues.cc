@@ -51,6 +51,10 @@ Shadow& RemoteQueues::open_stub(SessionState& session, RemoteNode& peer) {
     tell(
         peer,
         OpenShadow{stub->id, session.user, session.peer, session.local, session.vhost->name()});
+    const auto property = session.client_properties.find("connection_name");
+    if (const auto name = property ? property->string() : std::nullopt;
+        name && knows<PeerClientName>(peer))
+        tell(peer, PeerClientName{stub->id, Bytes(*name)});
     return *stub;
 }
 

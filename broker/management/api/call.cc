@@ -7,6 +7,7 @@
 #include "broker/management/json/table_json.h"
 #include "broker/management/views/totals.h"
 #include "protocol/base/parse_number.h"
+#include "protocol/http/path.h"
 
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
@@ -20,6 +21,16 @@ namespace json = boost::json;
 namespace {
 
 constexpr const char* kJson = "application/json";
+
+MemberRequest question_of(const Visitor& visitor, http::Verb verb, std::string target) {
+    MemberRequest question;
+    question.verb = name_of(verb);
+    question.target = std::move(target);
+    question.user = visitor.name;
+    question.owner = visitor.owner;
+    question.rights = visitor.rights;
+    return question;
+}
 
 }  // namespace
 
@@ -128,15 +139,24 @@ void Call::list(std::vector<json::object> rows, std::optional<MemberArrays> othe
 }
 
 void Call::ask_members(std::optional<cluster::NodeId> only, Members::Done done) {
-    MemberRequest question;
-    question.verb = name_of(request.verb);
-    question.target = request.target.substr(api.options.path_prefix.size());
-    question.user = visitor.name;
-    question.owner = visitor.owner;
-    question.rights = visitor.rights;
+    MemberRequest question =
+        question_of(visitor, request.verb, request.target.substr(api.options.path_prefix.size()));
     question.reason = request.header("x-reason");
     question.body = body;
     api.members.ask(InquiryKind::http, encode(question), only, std::move(done));
+}
+
+void Call::ask_for_rows(std::string target, Members::Done done) const {
+    for (const char* const samples : {"lengths", "msg_rates", "data_rates"}) {
+        for (const char* const suffix : {"age", "incr"}) {
+            const std::string key = fmt::format("{}_{}", samples, suffix);
+            const char separator = target.find('?') == std::string::npos ? '?' : '&';
+            if (const auto value = query.find(key))
+                target += fmt::format("{}{}={}", separator, key, percent_encoded(*value));
+        }
+    }
+    const MemberRequest question = question_of(visitor, http::Verb::get, std::move(target));
+    api.members.ask(InquiryKind::http, encode(question), std::nullopt, std::move(done));
 }
 
 void Call::pass_on(MemberSaid::Told told) {

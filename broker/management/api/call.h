@@ -67,6 +67,8 @@ public:
     Visitor visitor;
     /// Another member asks for its user: what is on this node alone is meant, with rows as they are.
     std::optional<MemberRequest> for_member;
+    /// It is set if the other members were asked about the exchanges.
+    std::shared_ptr<const ExchangeParts> exchange_parts;
     /// Held while the answer is made, by those that need much memory for it.
     TurnQueue::Turn turn;
 
@@ -74,6 +76,8 @@ public:
     bool is_of_all() const { return api.members.ask && !for_member; }
     /// Asks all other members the same in the visitor's name, or `only` that one. is_of_all().
     void ask_members(std::optional<cluster::NodeId> only, Members::Done done);
+    /// Asks all other members for the rows of `target`, with the samples that this request asks for.
+    void ask_for_rows(std::string target, Members::Done done) const;
 
     /// May this user see what is in the virtual host?
     bool may_see(ByteView vhost_name) const;

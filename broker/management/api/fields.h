@@ -117,7 +117,11 @@ inline constexpr std::string_view kRights = "rights";
 
 inline ColumnContext column_context(const Call& call) {
     const Time now = call.api.clock.now();
-    return {call.api.pids, StatsView::of(call.query, now), call.api.core.elapsed(now)};
+    ColumnContext context{
+        call.api.pids, StatsView::of(call.query, now), call.api.core.elapsed(now)};
+    context.alarm = call.api.core.alarm().any();
+    context.exchange_parts = call.exchange_parts;
+    return context;
 }
 
 /// For ColumnContext::may, as long as the call lives.
@@ -145,7 +149,6 @@ public:
               others ? QueuePlaces(call.api.members.self, *others)
                      : QueuePlaces(call.api.members.self)) {
         raw_ = call.for_member.has_value();
-        context_.alarm = call.api.core.alarm().any();
         if (shape_.needs("messages_unconfirmed"))
             context_.unconfirmed = call.api.core.unconfirmed();
         // Three expressions a row: nobody pays for them unasked.
@@ -245,7 +248,6 @@ private:
 template <class Row>
 boost::json::object row_object(const Call& call, const Row& row) {
     ColumnContext context = column_context(call);
-    context.alarm = call.api.core.alarm().any();
     const Shape shape(call.query);
     if (shape.needs("messages_unconfirmed")) context.unconfirmed = call.api.core.unconfirmed();
     context.may = rights_of(call);

@@ -80,6 +80,19 @@ bool needs_this_node(const std::vector<MemberFacts>& members) {
     return votes && others <= voters / 2;
 }
 
+json::array alarm_rows(const std::vector<MemberFacts>& members) {
+    json::array rows;
+    for (const MemberFacts& one : members) {
+        if (!one.running || !one.facts) continue;
+        const auto add = [&](const char* resource) {
+            rows.push_back(json::object{{"node", one.name}, {"resource", resource}});
+        };
+        if (one.facts->memory_alarm) add("memory");
+        if (one.facts->disk_alarm) add("disk");
+    }
+    return rows;
+}
+
 std::string encode_node_facts(const ToldFacts& facts) {
     json::array listeners;
     for (const ListeningAt& one : facts.listeners)

@@ -66,6 +66,9 @@ struct MemberFacts {
 /// Without this node no majority would be left of those who vote on the cluster's definitions.
 [[nodiscard]] bool needs_this_node(const std::vector<MemberFacts>& members);
 
+/// Lists the alarms of the members that run, each with its `node` and its `resource`.
+[[nodiscard]] boost::json::array alarm_rows(const std::vector<MemberFacts>& members);
+
 [[nodiscard]] std::string encode_node_facts(const ToldFacts& facts);
 /// Nothing where it is no such text. What a node of another version says besides is passed over.
 [[nodiscard]] std::optional<ToldFacts> decode_node_facts(std::string_view text);

@@ -4,7 +4,6 @@
 #include "broker/management/api/fields.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/json/table_json.h"
-#include "protocol/amqp/properties.h"
 #include "protocol/base/split.h"
 #include "protocol/base/text.h"
 #include "protocol/http/path.h"
@@ -46,12 +45,6 @@ std::string properties_key(const BindingRow& binding) {
 }
 
 namespace {
-
-const Consumer* exclusive_consumer(const QueueEntry& queue) {
-    if (!contents_of(queue).has_exclusive_consumer || contents_of(queue).consumers.empty())
-        return nullptr;
-    return contents_of(queue).consumers.all().front();
-}
 
 const Consumer* single_active_consumer(const QueueEntry& queue) {
     if (!queue.settings.single_active_consumer) return nullptr;
@@ -121,15 +114,6 @@ void put_idle_since(json::object& out, const QueueEntry& q, const Context& c) {
         c.elapsed - contents_of(q).last_used,
         c.stats.now.monotonic - contents_of(q).sampled.changed_at);
     if (idle >= 2 * kSampleInterval) out["idle_since"] = utc_text(c.stats.now.wall - idle);
-}
-
-/// What the publisher wrote into the first ready message, in seconds.
-void put_head_timestamp(json::object& out, const QueueEntry& q, const Context&) {
-    json::value& timestamp = out["head_message_timestamp"] = nullptr;
-    contents_of(q).order.head().for_each_first([&](const Message& first) {
-        if (const auto written = amqp::Properties(first.properties()).timestamp())
-            timestamp = *written;
-    });
 }
 
 /// How long the first ready message has waited, in seconds.
@@ -258,7 +242,11 @@ constexpr Field<QueueEntry> kQueueFields[] = {
     {"message_bytes_persistent"},
     {"message_bytes_paged_out", [](auto& q) { return contents_of(q).order.cold().bytes; }},
     {"memory"},
-    {"head_message_timestamp", put_head_timestamp},
+    {"head_message_timestamp",
+     [](auto& q) {
+         const auto written = head_timestamp(q);
+         return written ? json::value(*written) : json::value();
+     }},
     {"oldest_message_age", put_oldest_age},
     {"paused", [](auto& q) { return contents_of(q).paused; }},
     {"declared_by", [](auto& q) { return text_or_null(contents_of(q).maker); }},
@@ -276,6 +264,15 @@ constexpr Field<QueueEntry> kQueueFields[] = {
     {"backing_queue_status", put_backing_queue},
 };
 
+void put_exchange_stats(json::object& out, const ExchangeRow& e, const Context& c) {
+    put_message_stats(out, stats_of(*e.vhost, e.exchange), c.stats);
+    if (!c.exchange_parts) return;
+    const ByteView name = e ? ByteView(e->name()) : ByteView();
+    for (const json::object& part : c.exchange_parts->of(e.vhost->name(), name))
+        if (const json::value* const stats = part.if_contains("message_stats"))
+            add_numbers(out, {{"message_stats", *stats}});
+}
+
 constexpr Field<ExchangeRow> kExchangeFields[] = {
     {"name"},
     {"vhost", [](auto& e) { return json_text(e.vhost->name()); }},
@@ -288,13 +285,10 @@ constexpr Field<ExchangeRow> kExchangeFields[] = {
      [](json::object& out, const ExchangeRow& e, const Context&) {
          if (e && !e->policy_name.empty()) out["policy"] = json_text(e->policy_name);
      }},
-    {"message_stats",
-     [](json::object& out, const ExchangeRow& e, const Context& c) {
-         put_message_stats(out, stats_of(*e.vhost, e.exchange), c.stats);
-     }},
+    {"message_stats", put_exchange_stats},
     {"messages_delayed",
-     [](json::object& out, const ExchangeRow& e, const Context&) {
-         if (e && e->delays) out["messages_delayed"] = e->messages_delayed();
+     [](json::object& out, const ExchangeRow& e, const Context& c) {
+         if (e && e->delays) out["messages_delayed"] = messages_delayed(e, c);
      }},
     {"user_who_performed_action", [](auto&) { return "rmq-internal"; }},
     {kRights,

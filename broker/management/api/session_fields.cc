@@ -6,6 +6,7 @@
 #include "broker/management/api/fields.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/json/table_json.h"
+#include "broker/metrics/figures.h"
 
 namespace lvt::broker {
 
@@ -91,7 +92,7 @@ constexpr Field<SessionState> kConnectionFields[] = {
      [](json::object& out, const SessionState& s, const Context&) {
          std::size_t count = 0;
          for (const auto& [id, channel] : s.channels) {
-             for (const auto& consumer : channel->consumers) count += consumer && consumer->queue;
+             count += figures::channel_consumers(*channel);
              if (!channel->remote) continue;
              for (const RemoteConsumer& one : channel->remote->consumers)
                  count += one.peer || one.again;
@@ -182,10 +183,7 @@ constexpr Field<ConsumerRow> kConsumerFields[] = {
      }},
     // How long it has had the oldest of them.
     {"unacknowledged_ms",
-     [](json::object& out, const ConsumerRow& r, const Context& c) {
-         const Unacked* const oldest = r.consumer.unacked.oldest();
-         out["unacknowledged_ms"] = oldest ? (c.elapsed - oldest->handed_out_at).count() : 0;
-     }},
+     [](auto& r, auto& c) { return figures::oldest_age(r.consumer.unacked, c.elapsed).count(); }},
 };
 
 }  // namespace

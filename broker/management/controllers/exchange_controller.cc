@@ -8,6 +8,9 @@
 #include "broker/management/json/message_json.h"
 #include "broker/management/views/route_preview.h"
 #include "protocol/base/base64.h"
+#include "protocol/http/path.h"
+
+#include <fmt/format.h>
 
 #include <algorithm>
 
@@ -31,6 +34,21 @@ std::optional<ExchangeRow> find_exchange(const CallPtr& call) {
     if (name.empty() || exchange) return ExchangeRow{exchange, host};
     call->not_found();
     return std::nullopt;
+}
+
+/// Runs the controller once the other members have said what they count, if the query needs that.
+template <void (*Controller)(const CallPtr&)>
+void with_parts(const CallPtr& call) {
+    if (!call->is_of_all() || !needs_any(Shape(call->query), "message_stats messages_delayed"))
+        return Controller(call);
+    const std::string vhost = call->vhost.empty() ? "" : "/" + percent_encoded(call->vhost);
+    call->ask_for_rows(
+        fmt::format("/api/exchanges{}?columns=name,vhost,message_stats,messages_delayed", vhost),
+        [call](std::vector<MemberSaid> others) {
+            call->exchange_parts = exchange_parts_of(std::move(others), call->vhost);
+            // The virtual host may have been deleted while the members replied.
+            call->vhost.empty() || call->find_vhost() ? Controller(call) : call->not_found();
+        });
 }
 
 void list_exchanges(const CallPtr& call) { answer_rows_of_vhosts<ExchangeSource>(call); }
@@ -161,9 +179,9 @@ void preview(const CallPtr& call) {
 }
 
 constexpr Endpoint kExchangeEndpoints[] = {
-    {Verb::get, "/exchanges", Access::manager, with_open_vhosts<list_exchanges>},
-    {Verb::get, "/exchanges/{vhost}", Access::vhost, list_exchanges},
-    {Verb::get, "/exchanges/{vhost}/{exchange}", Access::vhost, get_exchange},
+    {Verb::get, "/exchanges", Access::manager, with_open_vhosts<with_parts<list_exchanges>>},
+    {Verb::get, "/exchanges/{vhost}", Access::vhost, with_parts<list_exchanges>},
+    {Verb::get, "/exchanges/{vhost}/{exchange}", Access::vhost, with_parts<get_exchange>},
     {Verb::put, "/exchanges/{vhost}/{exchange}", Access::vhost, put_exchange},
     {Verb::del, "/exchanges/{vhost}/{exchange}", Access::vhost, delete_exchange},
     {Verb::post, "/exchanges/{vhost}/{exchange}/publish", Access::vhost, publish},

@@ -1,11 +1,11 @@
 // /global-parameters and /cluster-name, which is one of them.
-#include "broker/core/api/nested_json.h"
 #include "broker/core/topology/replicate_parameter.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/admin_operations.h"
 #include "broker/management/json/global_parameters.h"
 #include "broker/management/json/json_values.h"
+#include "broker/management/views/definition_rows.h"
 
 namespace lvt::broker {
 
@@ -18,21 +18,8 @@ Bytes shown_cluster_name(const Call& call) {
     return cluster_name(call.api.core.topology(), call.api.options.cluster_name);
 }
 
-json::object global_parameter_json(ByteView name, json::value value) {
-    return {{"name", json_text(name)}, {"value", std::move(value)}};
-}
-
-/// The cluster has a name whether somebody has set it or not.
-std::vector<json::object> global_parameters(const Call& call) {
-    std::vector<json::object> rows;
-    rows.push_back(
-        global_parameter_json(kClusterNameParameter, json_text(shown_cluster_name(call))));
-    for_each_parameter_of_users(
-        call.api.core.topology(), [&](const Bytes& name, const Bytes& value) {
-            if (name != kClusterNameParameter)
-                rows.push_back(global_parameter_json(name, parse_nested_json(value)));
-        });
-    return rows;
+JsonRows global_parameters(const Call& call) {
+    return global_parameter_rows(call.api.core.topology(), call.api.options.cluster_name);
 }
 
 void list_global_parameters(const CallPtr& call) { call->list(global_parameters(*call)); }

@@ -31,26 +31,16 @@ void fail(const CallPtr& call, std::string_view reason, json::object more = {}) 
     call->value(std::move(out), 503);
 }
 
-void add_alarms(json::array& out, const std::string& node, const NodeFacts& facts) {
-    const auto add = [&](const char* resource) {
-        out.push_back(json::object{{"node", node}, {"resource", resource}});
-    };
-    if (facts.memory_alarm) add("memory");
-    if (facts.disk_alarm) add("disk");
-}
-
-/// Of all nodes that run: nobody knows what one that does not answer has.
 void check_alarms(const CallPtr& call) {
-    json::array all;
-    for (const MemberFacts& one : call->api.member_facts())
-        if (one.running && one.facts) add_alarms(all, one.name, *one.facts);
+    json::array all = alarm_rows(call->api.member_facts());
     if (all.empty()) return pass(call);
     fail(call, "There are alarms in effect in the cluster", {{"alarms", std::move(all)}});
 }
 
 void check_local_alarms(const CallPtr& call) {
-    json::array all;
-    add_alarms(all, call->api.options.node_name, call->api.node_facts());
+    std::vector<MemberFacts> members = call->api.member_facts();
+    std::erase_if(members, [](const MemberFacts& one) { return !one.itself; });
+    json::array all = alarm_rows(members);
     if (all.empty()) return pass(call);
     fail(call, "There are alarms in effect on the node", {{"alarms", std::move(all)}});
 }

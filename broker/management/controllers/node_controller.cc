@@ -1,5 +1,6 @@
 // /overview, /nodes and what the API says of itself.
 #include "broker/config/load/plugins.h"
+#include "broker/core/topology/queue_arguments.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/api/decided_rights.h"
 #include "broker/management/api/node_facts.h"
@@ -7,7 +8,7 @@
 #include "broker/management/json/global_parameters.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/views/api_stats.h"
-#include "broker/management/views/feature_flags.h"
+#include "broker/management/views/definition_rows.h"
 #include "broker/management/views/memory_breakdown.h"
 #include "broker/management/views/quorum_critical.h"
 #include "broker/management/views/totals.h"
@@ -109,6 +110,18 @@ json::value cluster_tags(const Api& api) {
     return tags_object(api.options.cluster_tags);
 }
 
+/// Maps each key of policies to the types of queues that accept a policy with that key.
+json::object policy_key_types() {
+    json::object out;
+    for (const QueueArgument& one : queue_arguments()) {
+        if (!one.policy.value.exists()) continue;
+        json::array& types = out[one.policy_key()].emplace_array();
+        for (const QueueType type : {QueueType::classic, QueueType::quorum, QueueType::stream})
+            if (contains(one.policy.types, type)) types.emplace_back(queue_type_name(type));
+    }
+    return out;
+}
+
 json::object overview_json(const CallPtr& call) {
     const ApiOptions& options = call->api.options;
     json::object out{
@@ -146,6 +159,8 @@ json::object overview_json(const CallPtr& call) {
         put_broker_stats(out, call->api.core, view);
     const std::vector<MemberFacts> members = call->api.member_facts();
     out["started_at"] = started_at(call->api, members);
+    const ColumnChoice columns = Shape(call->query).columns();
+    if (!columns.all() && columns.wants("policy_keys")) out["policy_keys"] = policy_key_types();
     if (call->visitor.monitor) {
         out["node"] = options.node_name;
         json::array listeners;
@@ -254,12 +269,6 @@ json::array plugin_names() {
     return out;
 }
 
-json::array node_texts(const std::vector<std::string>& words) {
-    json::array out;
-    for (const std::string& word : words) out.emplace_back(word);
-    return out;
-}
-
 /// As RabbitMQ shows a node that is down, or has told nothing yet.
 json::object absent_node_json(const MemberFacts& member) {
     return {
@@ -330,7 +339,7 @@ json::object node_json(const Call& call) {
         json::array{enabled("PLAIN", "SASL PLAIN"), enabled("AMQPLAIN", "AMQPLAIN")};
     out["log_files"] = json::array{"<stderr>"};
     out["db_dir"] = options.data_dir;
-    out["config_files"] = node_texts(options.config_files);
+    out["config_files"] = json_texts(options.config_files);
     out["net_ticktime"] = 60;
     for (auto& [name, value] : all.at("churn_rates").as_object()) out[name] = std::move(value);
     if (call.query.flag("memory"))
@@ -408,16 +417,7 @@ void get_auth(const CallPtr& call) {
 }
 
 void list_feature_flags(const CallPtr& call) {
-    std::vector<json::object> rows;
-    for (const FeatureFlag& one : feature_flags(call->api.options.version))
-        rows.push_back(
-            {{"name", one.name},
-             {"desc", one.description},
-             {"doc_url", one.guide},
-             {"state", "enabled"},
-             {"stability", "stable"},
-             {"provided_by", one.provided_by}});
-    call->list(std::move(rows));
+    call->list(feature_flag_rows(call->api.options.version));
 }
 
 void get_version(const CallPtr& call) { call->value(json::string(call->api.options.version)); }

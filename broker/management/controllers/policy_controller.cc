@@ -7,6 +7,7 @@
 #include "broker/management/json/json_values.h"
 #include "broker/management/json/link_parameters.h"
 #include "broker/management/json/table_json.h"
+#include "broker/management/views/definition_rows.h"
 
 #include <fmt/format.h>
 
@@ -87,40 +88,17 @@ void delete_policy(const CallPtr& call) {
     call->remove(DeletePolicy{call->vhost, call->names[1], OfOperator});
 }
 
-json::object parameter_json(ByteView component, ByteView vhost, ByteView name, json::value value) {
-    return {
-        {"value", std::move(value)},
-        {"vhost", json_text(vhost)},
-        {"component", json_text(component)},
-        {"name", json_text(name)}};
-}
-
 /// An access key is a credential, so it is restricted like a password hash.
 bool is_restricted(const Call& call, std::string_view component) {
     return component == kAccessKeyComponent && !call.visitor.administrator;
 }
 
-std::vector<json::object> parameters(const Call& call, std::string_view component) {
-    std::vector<json::object> rows;
-    for (const Bytes& vhost : call.open_vhosts()) {
-        if (component.empty() || component == kOperatorPolicyComponent) {
-            for (const auto& [name, policy] : policies_of(call, vhost, true))
-                rows.push_back(
-                    parameter_json(kOperatorPolicyComponent, vhost, name, policy_value(policy)));
-        }
-        const amqp::Table& limits = call.api.core.topology().definitions(vhost).limits;
-        if ((component.empty() || component == kVhostLimitsComponent) && !limits.empty())
-            rows.push_back(parameter_json(kVhostLimitsComponent, vhost, "limits", json_of(limits)));
-    }
-    const std::vector<Bytes> vhosts = call.open_vhosts();
-    for (const auto& [global, value] : call.api.core.topology().global_parameters()) {
-        const auto kept = vhost_parameter(global);
-        if (!kept || (!component.empty() && kept->component != component)) continue;
-        if (is_restricted(call, kept->component)) continue;
-        if (std::ranges::find(vhosts, kept->vhost) == vhosts.end()) continue;
-        json::value shown = shown_parameter(value, call.visitor.administrator);
-        rows.push_back(parameter_json(kept->component, kept->vhost, kept->name, std::move(shown)));
-    }
+JsonRows parameters(const Call& call, std::string_view component) {
+    JsonRows rows =
+        parameter_rows(call.api.core.topology(), call.open_vhosts(), call.visitor.administrator);
+    std::erase_if(rows, [component](const json::object& row) {
+        return !component.empty() && row.at("component").get_string() != component;
+    });
     return rows;
 }
 

@@ -64,19 +64,23 @@ void ask_elsewhere(const CallPtr& call) {
     });
 }
 
-/// Null: there is none here that the user may see, and the client is told by somebody else.
-const SessionState* find_session(const CallPtr& call) {
-    for (const auto& lane : call->api.core.sessions()) {
+/// Returns null if this node has no connection with the path's name.
+const SessionState* find_named_session(const Call& call, bool with_guests) {
+    for (const auto& lane : call.api.core.sessions()) {
         for (const auto& session : lane) {
-            if (!session || !session->vhost || session->internal) continue;
-            if (connection_name(*session) != call->names[0]) continue;
-            if (call->visitor.monitor || is_own(call->visitor.principal(), *session))
-                return session.get();
-            call->refuse(kNotForYou);
-            return nullptr;
+            if (!session || !is_of_client(*session) || (session->internal && !with_guests))
+                continue;
+            if (connection_name(*session) == call.names[0]) return session.get();
         }
     }
-    ask_elsewhere(call);
+    return nullptr;
+}
+
+/// Null: there is none here that the user may see, and the client is told by somebody else.
+const SessionState* find_session(const CallPtr& call) {
+    const SessionState* const session = find_named_session(*call, false);
+    if (session && visible<SessionState>(call)(*session)) return session;
+    session ? call->refuse(kNotForYou) : ask_elsewhere(call);
     return nullptr;
 }
 
@@ -120,15 +124,17 @@ void delete_connections_of_user(const CallPtr& call) {
     });
 }
 
+/// The nodes of a connection's queues count a part of what its channels do, so all nodes are asked.
 void list_connection_channels(const CallPtr& call) {
-    const SessionState* const session = find_session(call);
-    if (!session) return;
-    // All are here.
-    using Sink = RowSink<ChannelState>;
-    const auto of_session = [number = session->number](const ChannelState& channel) {
-        return channel.session->number == number;
-    };
-    answer_from(call, ChannelSource{call->api.core}, Sink(*call, of_session, nullptr));
+    const SessionState* const session = find_named_session(*call, true);
+    if (!session) return ask_elsewhere(call);
+    if (!visible<SessionState>(call)(*session)) return call->refuse(kNotForYou);
+    answer_rows(
+        call,
+        ChannelSource{call->api.core, true},
+        [number = session->number](const ChannelState& channel) {
+            return channel.session->number == number;
+        });
 }
 
 /// What a channel consumes here. It is counted whole, so there is nothing to tell of each exchange and queue.
@@ -145,13 +151,12 @@ void put_channel_details(json::object& out, const Call& call, const ChannelState
     out["deliveries"] = json::array();
 }
 
-/// The client's, or its guests' where another member asks: null where there is none here.
+/// Returns null if this node has neither the client's channel nor its guest's.
 const ChannelState* find_channel(const CallPtr& call) {
     for (const auto& lane : call->api.core.sessions()) {
         for (const auto& session : lane) {
-            const bool listed = session && session->vhost &&
-                                (!session->internal || (call->for_member && is_guest(*session)));
-            if (!listed || !call->names[0].starts_with(connection_name(*session))) continue;
+            if (!session || !is_of_client(*session)) continue;
+            if (!call->names[0].starts_with(connection_name(*session))) continue;
             for (const auto& [id, channel] : session->channels)
                 if (channel_name(*channel) == call->names[0]) return channel.get();
         }

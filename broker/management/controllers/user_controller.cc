@@ -7,6 +7,7 @@
 #include "broker/management/json/admin_operations.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/json/table_json.h"
+#include "broker/management/views/definition_rows.h"
 
 namespace lvt::broker {
 
@@ -110,23 +111,13 @@ void delete_users(const CallPtr& call) {
     call->put(std::move(commands), true);
 }
 
-json::object limits_json(const User& user) {
-    return {{"user", json_text(user.name)}, {"value", json_of(user.limits)}};
-}
-
 void list_user_limits(const CallPtr& call) {
-    std::vector<json::object> rows;
-    for (const auto& [name, user] : call->api.core.topology().users())
-        if (!user.limits.empty()) rows.push_back(limits_json(user));
-    call->list(std::move(rows));
+    call->list(user_limit_rows(call->api.core.topology(), {}));
 }
 
 void get_limits(const CallPtr& call) {
-    const User* const user = find_named_user(call);
-    if (!user) return;
-    std::vector<json::object> rows;
-    if (!user->limits.empty()) rows.push_back(limits_json(*user));
-    call->list(std::move(rows));
+    if (find_named_user(call))
+        call->list(user_limit_rows(call->api.core.topology(), call->names[0]));
 }
 
 void put_user_limit(const CallPtr& call) {

@@ -7,13 +7,10 @@
 #include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/admin_operations.h"
 #include "broker/management/json/json_values.h"
-#include "broker/management/json/table_json.h"
 #include "broker/management/views/api_stats.h"
+#include "broker/management/views/definition_rows.h"
 #include "broker/management/views/totals.h"
 #include "broker/management/views/unavailable_queues.h"
-#include "protocol/http/path.h"
-
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <map>
@@ -28,20 +25,10 @@ namespace {
 constexpr char kAlivenessQueue[] = "aliveness-test";
 
 json::object vhost_json(const Call& call, const VirtualHost& host) {
-    const VhostDefinitions& about = call.api.core.topology().definitions(host.name());
-    const std::string type =
-        about.default_queue_type.empty() ? "undefined" : std::string(about.default_queue_type);
-    json::object out{
-        {"name", json_text(host.name())},
-        {"description", json_text(about.description)},
-        {"tags", json_texts(about.tags)},
-        {"default_queue_type", type},
-        {"metadata",
-         json::object{
-             {"description", json_text(about.description)}, {"tags", json_texts(about.tags)}}},
-        {"protected_from_deletion", is_protected(call.api.core.topology(), host.name())},
-        {"tracing", host.tracing},
-        {"cluster_state", json::object{{call.api.options.node_name, "running"}}}};
+    json::object out = vhost_row(call.api.core.topology(), host);
+    const json::object metadata{{"description", out.at("description")}, {"tags", out.at("tags")}};
+    out["metadata"] = metadata;
+    out["cluster_state"] = json::object{{call.api.options.node_name, "running"}};
     put_vhost_stats(out, host, StatsView::of(call.query, call.api.clock.now()));
     return out;
 }
@@ -54,27 +41,6 @@ bool needs_counts_of_members(const Call& call) {
                "messages messages_details messages_ready messages_ready_details "
                "messages_unacknowledged messages_unacknowledged_details message_stats recv_oct "
                "recv_oct_details send_oct send_oct_details cluster_state unavailable_queues");
-}
-
-/// Asks the other members for all their rows. The query's order, page and columns apply to the sums.
-void ask_for_vhost_rows(const Call& call, Members::Done done) {
-    MemberRequest question;
-    question.verb = name_of(Verb::get);
-    question.target = "/api/vhosts";
-    char separator = '?';
-    for (const char* const samples : {"lengths", "msg_rates", "data_rates"}) {
-        for (const char* const suffix : {"age", "incr"}) {
-            const std::string key = fmt::format("{}_{}", samples, suffix);
-            const auto value = call.query.find(key);
-            if (!value) continue;
-            question.target += fmt::format("{}{}={}", separator, key, percent_encoded(*value));
-            separator = '&';
-        }
-    }
-    question.user = call.visitor.name;
-    question.owner = call.visitor.owner;
-    question.rights = call.visitor.rights;
-    call.api.members.ask(InquiryKind::http, encode(question), std::nullopt, std::move(done));
 }
 
 /// Returns a row for each virtual host that the call refers to, with the members' counts added.
@@ -103,7 +69,7 @@ std::vector<json::object> summed_vhost_rows(const Call& call, std::vector<Member
 
 void list_vhosts(const CallPtr& call) {
     if (needs_counts_of_members(*call)) {
-        return ask_for_vhost_rows(*call, [call](std::vector<MemberSaid> replies) {
+        return call->ask_for_rows("/api/vhosts", [call](std::vector<MemberSaid> replies) {
             call->list(summed_vhost_rows(*call, std::move(replies)));
         });
     }
@@ -116,7 +82,7 @@ void list_vhosts(const CallPtr& call) {
 void get_vhost(const CallPtr& call) {
     if (!needs_counts_of_members(*call))
         return call->object(vhost_json(*call, *call->find_vhost()));
-    ask_for_vhost_rows(*call, [call](std::vector<MemberSaid> replies) {
+    call->ask_for_rows("/api/vhosts", [call](std::vector<MemberSaid> replies) {
         std::vector<json::object> rows = summed_vhost_rows(*call, std::move(replies));
         // The virtual host may have been deleted while the members replied.
         if (rows.empty()) return call->not_found();
@@ -172,13 +138,7 @@ void start_vhost(const CallPtr& call) {
 }
 
 void list_limits(const CallPtr& call) {
-    std::vector<json::object> rows;
-    for (const Bytes& name : call->visible_vhosts()) {
-        const amqp::Table& limits = call->api.core.topology().definitions(name).limits;
-        if (!limits.empty())
-            rows.push_back({{"vhost", json_text(name)}, {"value", json_of(limits)}});
-    }
-    call->list(std::move(rows));
+    call->list(vhost_limit_rows(call->api.core.topology(), call->visible_vhosts()));
 }
 
 /// The limits without the one that the path names.

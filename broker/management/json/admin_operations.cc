@@ -115,8 +115,8 @@ json::object policy_value(const Policy& policy) {
     return {
         {"pattern", json_text(policy.pattern)},
         {"apply-to", json_text(policy.apply_to)},
-        {"definition", json_of(policy.definition)},
-        {"priority", policy.priority}};
+        {"priority", policy.priority},
+        {"definition", json_of(policy.definition)}};
 }
 
 json::object policy_row(ByteView vhost, ByteView name, const Policy& policy) {

@@ -2,6 +2,7 @@
 
 #include "broker/config/config.h"
 #include "broker/core/definitions/link_records.h"
+#include "protocol/base/parse_number.h"
 
 #include <boost/json/parse.hpp>
 
@@ -13,6 +14,8 @@ namespace {
 /// connection.start carries the name, and clients need not accept more than 4,096 bytes there.
 constexpr std::size_t kAdvertisedNameBytesMax = 1024;
 
+constexpr ByteView kLastBackupParameter("\0last_backup", sizeof "\0last_backup" - 1);
+
 /// Cuts a long name, but not within a UTF-8 character.
 Bytes as_advertised(Bytes name) {
     std::size_t size = std::min(name.size(), kAdvertisedNameBytesMax);
@@ -22,6 +25,16 @@ Bytes as_advertised(Bytes name) {
 }
 
 }  // namespace
+
+PutGlobalParameter note_backup(Milliseconds time) {
+    return {Bytes(kLastBackupParameter), std::to_string(time.count() / 1000)};
+}
+
+std::uint64_t last_backup_time(const Topology& topology) {
+    const auto found = topology.global_parameters().find(kLastBackupParameter);
+    if (found == topology.global_parameters().end()) return 0;
+    return parse_number<std::uint64_t>(found->second).value_or(0);
+}
 
 Bytes cluster_name(const Topology& topology, std::string_view configured) {
     const auto found = topology.global_parameters().find(kClusterNameParameter);

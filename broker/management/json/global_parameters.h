@@ -22,6 +22,11 @@ void for_each_parameter_of_users(const Topology& topology, Visit&& visit) {
 inline constexpr ByteView kClusterTagsParameter = "cluster_tags";
 inline constexpr std::string_view kClusterNameParameter = "cluster_name";
 
+/// Returns the command that records a complete backup at this wall time.
+[[nodiscard]] PutGlobalParameter note_backup(Milliseconds time);
+/// Returns the Unix time of the last such backup in seconds, or 0.
+[[nodiscard]] std::uint64_t last_backup_time(const Topology& topology);
+
 /// What administrators have set, or what the configuration says.
 [[nodiscard]] Bytes cluster_name(const Topology& topology, std::string_view configured);
 /// Returns the name that AMQP clients are told and that federation links use. It is the same on

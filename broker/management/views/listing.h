@@ -5,7 +5,6 @@
 #pragma once
 
 #include "broker/core/admin/object_walk.h"
-#include "broker/core/api/guest.h"
 #include "broker/core/core.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/views/listing_columns.h"
@@ -119,11 +118,6 @@ private:
             });
     }
 };
-
-/// It stands for a client of another node.
-inline bool is_guest(const SessionState& session) {
-    return session.internal && session.client_properties.find(kGuestNode);
-}
 
 /// Calls visit(session) for those that are open, from (lane, slot) on, until `rows` are full.
 template <class Sink, class Visit>

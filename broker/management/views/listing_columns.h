@@ -6,6 +6,7 @@
 #include "broker/core/queue/queue.h"
 #include "broker/core/topology/exchange.h"
 #include "broker/management/views/api_stats.h"
+#include "broker/management/views/exchange_parts.h"
 #include "broker/management/views/pid_names.h"
 
 #include <boost/json/array.hpp>
@@ -13,6 +14,8 @@
 
 #include <cstdint>
 #include <functional>
+#include <memory>
+#include <optional>
 #include <span>
 #include <string_view>
 #include <unordered_map>
@@ -29,6 +32,8 @@ struct ColumnContext {
     std::unordered_map<std::uint64_t, std::uint64_t> unconfirmed = {};
     /// Publishers are held back.
     bool alarm = false;
+    /// It is null unless other members were asked what they count of the exchanges.
+    std::shared_ptr<const ExchangeParts> exchange_parts = {};
     /// What the user who asks may do with queues and exchanges of a name; set where it is asked for.
     std::function<bool(const VirtualHost& vhost, Right right, ByteView name)> may = {};
 };
@@ -39,6 +44,11 @@ boost::json::array member_names(const QueueEntry& queue, const PidNames& pids, b
 bool is_mirrored(const QueueEntry& queue);
 /// The nodes that keep it beside this one, which serves it, and can be reached; of these those that have all messages where `synchronised`.
 boost::json::array mirror_names(const QueueEntry& queue, bool synchronised);
+
+/// Returns the queue's consumer if that is exclusive, and otherwise null.
+const Consumer* exclusive_consumer(const QueueEntry& queue);
+/// Returns the timestamp that the publisher gave the first ready message, in seconds.
+std::optional<std::uint64_t> head_timestamp(const QueueEntry& queue);
 
 /// Adapts a lambda without captures. It takes a row, and the context if it needs that.
 template <class Read, class Row>
@@ -61,6 +71,10 @@ struct Column {
     Value value;
 };
 
+/// Turns a function of metrics/figures.h into the reader of a column.
+template <auto Figure>
+inline constexpr auto kFigure = [](const auto& row) { return Figure(row); };
+
 /// One binding; `key` null stands for the default exchange's binding of `queue`.
 struct BindingRow {
     const Exchange* source = nullptr;
@@ -82,6 +96,9 @@ struct ExchangeRow {
     explicit operator bool() const { return exchange != nullptr; }
     const Exchange* operator->() const { return exchange; }
 };
+
+/// Counts the messages that wait in a delaying exchange, on all nodes that were asked.
+std::uint64_t messages_delayed(const ExchangeRow& exchange, const ColumnContext& context);
 
 /// "[::1]:5672" -> "::1", 5672.
 struct HostAndPort {

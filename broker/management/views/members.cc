@@ -93,6 +93,17 @@ MemberArrays arrays_of(std::vector<MemberSaid>& others) {
     return out;
 }
 
+std::shared_ptr<const ExchangeParts> exchange_parts_of(
+    std::vector<MemberSaid> others, ByteView vhost) {
+    auto parts = std::make_shared<ExchangeParts>();
+    for (const std::string& array : arrays_of(others)) {
+        std::vector<json::object> rows;
+        append_objects(rows, array);
+        parts->add(std::move(rows), vhost);
+    }
+    return parts;
+}
+
 void append_objects(std::vector<json::object>& rows, std::string_view array) {
     json::value all = parse_nested_json(array);
     if (!all.is_array()) return;

@@ -4,6 +4,7 @@
 
 #include "broker/auth/principal.h"
 #include "broker/core/queue/queue.h"
+#include "broker/management/views/exchange_parts.h"
 #include "cluster/raft/types.h"
 #include "protocol/http/message.h"
 
@@ -117,6 +118,10 @@ private:
 using MemberArrays = std::vector<std::string>;
 /// Of those who have some; `others` lose them.
 [[nodiscard]] MemberArrays arrays_of(std::vector<MemberSaid>& others);
+
+/// Collects the members' rows of exchanges. See ExchangeParts::add() for `vhost`.
+[[nodiscard]] std::shared_ptr<const ExchangeParts> exchange_parts_of(
+    std::vector<MemberSaid> others, ByteView vhost);
 
 /// Puts the rows of a JSON array behind others; nothing where it makes no sense.
 void append_objects(std::vector<boost::json::object>& rows, std::string_view array);

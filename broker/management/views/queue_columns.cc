@@ -2,7 +2,9 @@
 #include "broker/core/topology/virtual_host.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/views/listing_columns.h"
+#include "broker/metrics/figures.h"
 #include "protocol/amqp/properties.h"
+#include "protocol/base/json_fields.h"
 
 #include <algorithm>
 
@@ -13,46 +15,15 @@ namespace {
 namespace json = boost::json;
 using Context = ColumnContext;
 
-const Consumer* exclusive_consumer_column(const Queue& queue) {
-    if (!queue.has_exclusive_consumer || queue.consumers.empty()) return nullptr;
-    return queue.consumers.all().front();
-}
-
-/// The share of messages that would go out at once: nothing waits, or somebody has room.
-json::value capacity(const QueueEntry& entry, const Context&) {
-    const Queue& queue = contents_of(entry);
-    if (queue.consumers.empty()) return 0;
-    return queue.order.ready() == 0 || queue.consumers.waits() ? 1.0 : 0.0;
-}
-
-std::uint64_t in_memory(const Queue& queue) {
-    return listed_ready(queue) - queue.order.absent_count();
-}
-
-std::uint64_t messages(const Queue& queue) { return listed_ready(queue) + queue.unacked; }
-
-std::uint64_t body_bytes(const Queue& queue) {
-    return queue.order.ready_body_bytes() + queue.unacked_body_bytes;
+json::value capacity(const QueueEntry& queue, const Context&) {
+    if (contents_of(queue).consumers.empty()) return 0;
+    return static_cast<double>(figures::capacity(queue));
 }
 
 /// With the heads of what is in memory where something is not.
 std::uint64_t body_bytes_in_memory(const Queue& queue) {
     return std::min(queue.order.ready_body_bytes(), queue.order.resident_bytes()) +
            queue.unacked_body_bytes;
-}
-
-/// With their heads where some messages are transient.
-std::uint64_t persistent_body_bytes(const Queue& queue) {
-    return std::min(body_bytes(queue), queue.persistents.bytes);
-}
-
-/// What the publisher wrote into the first ready message, in seconds.
-json::value head_timestamp(const QueueEntry& entry, const Context&) {
-    json::value out = "";
-    contents_of(entry).order.head().for_each_first([&](const Message& first) {
-        if (const auto written = amqp::Properties(first.properties()).timestamp()) out = *written;
-    });
-    return out;
 }
 
 json::value none(const QueueEntry&, const Context&) { return ""; }
@@ -87,34 +58,38 @@ constexpr Column<QueueEntry> kQueueColumns[] = {
     {"owner_pid", [](auto& q, auto& c) { return q.owner ? c.pids.of(*q.owner) : json::string(); }},
     {"exclusive_consumer_pid",
      [](const QueueEntry& q, const Context& c) -> json::value {
-         const Consumer* const consumer = exclusive_consumer_column(contents_of(q));
+         const Consumer* const consumer = exclusive_consumer(q);
          return consumer ? c.pids.of(*consumer->channel) : json::string();
      }},
     {"exclusive_consumer_tag",
      [](const QueueEntry& q, const Context&) -> json::value {
-         const Consumer* const consumer = exclusive_consumer_column(contents_of(q));
+         const Consumer* const consumer = exclusive_consumer(q);
          return consumer ? json_text(consumer->tag) : json::string();
      }},
-    {"messages", [](auto& q) { return messages(contents_of(q)); }},
-    {"messages_ready", [](auto& q) { return listed_ready(contents_of(q)); }},
-    {"messages_unacknowledged", [](auto& q) { return std::uint64_t{contents_of(q).unacked}; }},
-    {"messages_ready_ram", [](auto& q) { return in_memory(contents_of(q)); }},
-    {"messages_unacknowledged_ram", [](auto& q) { return std::uint64_t{contents_of(q).unacked}; }},
-    {"messages_ram", [](auto& q) { return in_memory(contents_of(q)) + contents_of(q).unacked; }},
-    {"messages_persistent", [](auto& q) { return contents_of(q).persistents.count; }},
-    {"messages_paged_out", [](auto& q) { return contents_of(q).order.absent_count(); }},
-    {"message_bytes_ready", [](auto& q) { return contents_of(q).order.ready_body_bytes(); }},
+    {"messages", kFigure<figures::messages>},
+    {"messages_ready", kFigure<figures::ready>},
+    {"messages_unacknowledged", kFigure<figures::unacked>},
+    {"messages_ready_ram", kFigure<figures::ready_in_memory>},
+    {"messages_unacknowledged_ram", kFigure<figures::unacked>},
+    {"messages_ram", kFigure<figures::in_memory>},
+    {"messages_persistent", kFigure<figures::persistent>},
+    {"messages_paged_out", kFigure<figures::paged_out>},
+    {"message_bytes_ready", kFigure<figures::ready_body_bytes>},
     {"message_bytes_ram", [](auto& q) { return body_bytes_in_memory(contents_of(q)); }},
-    {"message_bytes_persistent", [](auto& q) { return persistent_body_bytes(contents_of(q)); }},
-    {"message_bytes", [](auto& q) { return body_bytes(contents_of(q)); }},
-    {"message_bytes_unacknowledged", [](auto& q) { return contents_of(q).unacked_body_bytes; }},
-    {"head_message_timestamp", head_timestamp},
+    {"message_bytes_persistent", kFigure<figures::persistent_body_bytes>},
+    {"message_bytes", kFigure<figures::body_bytes>},
+    {"message_bytes_unacknowledged", kFigure<figures::unacked_body_bytes>},
+    {"head_message_timestamp",
+     [](auto& q) {
+         const auto written = head_timestamp(q);
+         return written ? json::value(*written) : json::string();
+     }},
     {"disk_reads", none},
     {"disk_writes", none},
-    {"consumers", [](auto& q) { return contents_of(q).consumers.size(); }},
+    {"consumers", kFigure<figures::queue_consumers>},
     {"consumer_utilisation", capacity},
     {"consumer_capacity", capacity},
-    {"memory", [](auto& q) { return sizeof(Queue) + contents_of(q).order.resident_bytes(); }},
+    {"memory", kFigure<figures::memory_bytes>},
     {"slave_pids", mirrors<false>},
     {"synchronised_slave_pids", mirrors<true>},
     {"mirror_pids", mirrors<false>},
@@ -139,7 +114,9 @@ constexpr Column<ExchangeRow> kExchangeColumns[] = {
     {"arguments", [](auto& e) { return e ? json_table(e->arguments) : json::array{}; }},
     {"policy", [](auto& e) { return e ? json_text(e->policy_name) : json::string(); }},
     {"messages_delayed",
-     [](auto& e) { return e && e->delays ? json::value(e->messages_delayed()) : json::string(); }},
+     [](auto& e, auto& c) {
+         return e && e->delays ? json::value(messages_delayed(e, c)) : json::string();
+     }},
 };
 
 constexpr Column<BindingRow> kBindingColumns[] = {
@@ -154,6 +131,33 @@ constexpr Column<BindingRow> kBindingColumns[] = {
 };
 
 }  // namespace
+
+const Consumer* exclusive_consumer(const QueueEntry& queue) {
+    const Queue& contents = contents_of(queue);
+    if (!contents.has_exclusive_consumer || contents.consumers.empty()) return nullptr;
+    return contents.consumers.all().front();
+}
+
+std::optional<std::uint64_t> head_timestamp(const QueueEntry& queue) {
+    std::optional<std::uint64_t> timestamp;
+    contents_of(queue).order.head().for_each_first([&](const Message& first) {
+        if (const auto written = amqp::Properties(first.properties()).timestamp())
+            timestamp = *written;
+    });
+    return timestamp;
+}
+
+std::uint64_t messages_delayed(const ExchangeRow& exchange, const ColumnContext& context) {
+    std::uint64_t count = exchange->messages_delayed();
+    if (!context.exchange_parts) return count;
+    for (const json::object& part :
+         context.exchange_parts->of(exchange.vhost->name(), exchange->name())) {
+        const std::uint64_t more = count_field(part, "messages_delayed");
+        // Every replica counts the same messages.
+        count = exchange->replicates_delays() ? std::max(count, more) : count + more;
+    }
+    return count;
+}
 
 json::array member_names(const QueueEntry& queue, const PidNames& pids, bool online) {
     json::array out;

@@ -4,6 +4,7 @@
 #include "broker/core/topology/virtual_host.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/views/listing_columns.h"
+#include "broker/metrics/figures.h"
 
 #include <fmt/format.h>
 
@@ -41,30 +42,6 @@ json::value state(const SessionState& session, const Context& context) {
     return session.is_throttled(broker::ThrottleReason::backlog) ? "flow" : "running";
 }
 
-std::uint64_t in_hand(const ChannelState& channel) {
-    std::uint64_t count = channel.gets.count();
-    for (const auto& consumer : channel.consumers)
-        if (consumer) count += consumer->unacked.count();
-    return count;
-}
-
-std::uint64_t consumer_count(const ChannelState& channel) {
-    std::uint64_t count = 0;
-    for (const auto& consumer : channel.consumers) count += consumer && consumer->queue;
-    return count;
-}
-
-/// What the transaction under way settles.
-std::uint64_t uncommitted_settles(const ChannelState& channel) {
-    std::uint64_t count = 0;
-    for (const Settle& settle : channel.transaction.settles) count += settle.count;
-    return count;
-}
-
-std::uint64_t load(const std::atomic<std::uint64_t>& counter) {
-    return counter.load(std::memory_order_relaxed);
-}
-
 template <Bytes TlsPeer::*kMember>
 json::value of_tls(const SessionState& session, const Context&) {
     return session.tls ? json_text(*session.tls.*kMember) : json::value("");
@@ -99,11 +76,11 @@ constexpr Column<SessionState> kConnectionColumns[] = {
     {"frame_max", [](auto& s) { return s.frame_max; }},
     {"channel_max", [](auto& s) { return s.channel_max; }},
     {"client_properties", [](auto& s) { return json_table(s.client_properties); }},
-    {"recv_oct", [](auto& s) { return load(s.stats->recv_oct); }},
-    {"recv_cnt", [](auto& s) { return load(s.stats->recv_cnt); }},
-    {"send_oct", [](auto& s) { return load(s.stats->send_oct); }},
-    {"send_cnt", [](auto& s) { return load(s.stats->send_cnt); }},
-    {"send_pend", [](auto& s) { return load(s.stats->send_pend); }},
+    {"recv_oct", kFigure<figures::traffic<&ConnectionStats::recv_oct>>},
+    {"recv_cnt", kFigure<figures::traffic<&ConnectionStats::recv_cnt>>},
+    {"send_oct", kFigure<figures::traffic<&ConnectionStats::send_oct>>},
+    {"send_cnt", kFigure<figures::traffic<&ConnectionStats::send_cnt>>},
+    {"send_pend", kFigure<figures::traffic<&ConnectionStats::send_pend>>},
     {"connected_at", [](auto& s) { return s.connected_at.count(); }},
 };
 
@@ -116,10 +93,10 @@ constexpr Column<ChannelState> kChannelColumns[] = {
     {"vhost", [](auto& ch) { return json_text(ch.session->vhost->name()); }},
     {"transactional", [](auto& ch) { return ch.mode == ChannelMode::transaction; }},
     {"confirm", [](auto& ch) { return ch.mode == ChannelMode::confirm; }},
-    {"consumer_count", [](auto& ch) { return consumer_count(ch); }},
-    {"messages_unacknowledged", [](auto& ch) { return in_hand(ch); }},
+    {"consumer_count", kFigure<figures::channel_consumers>},
+    {"messages_unacknowledged", kFigure<figures::channel_unacked>},
     {"messages_uncommitted", [](auto& ch) { return ch.transaction.publishes.size(); }},
-    {"acks_uncommitted", [](auto& ch) { return uncommitted_settles(ch); }},
+    {"acks_uncommitted", kFigure<figures::uncommitted_settles>},
     {"messages_unconfirmed",
      [](const ChannelState& ch, const Context& c) -> json::value {
          const auto found = c.unconfirmed.find(ch.incarnation);

@@ -35,6 +35,7 @@ void append_later_items(Bytes& out, MessagePool& pool, SessionId id, ChannelId c
         id, channel, 6, std::make_unique<amqp::BasicConsume>(), ClaimList{2, {}, {7, 8, 9}}};
     append_peer_item(out, StreamAttach{std::move(attach)});
     append_peer_item(out, PeerImport{10});
+    append_peer_item(out, PeerClientName{id, "worker 7"});
 }
 
 /// One of each kind.
