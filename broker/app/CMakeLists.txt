@@ -45,6 +45,7 @@ target_include_directories(leveret_app PUBLIC
     $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/broker/include>
     $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
 target_compile_features(leveret_app PUBLIC cxx_std_20)
+target_compile_definitions(leveret_app PRIVATE LEVERET_VERSION="${PROJECT_VERSION}")
 # Private: whoever embeds the broker sees neither Boost nor RocksDB.
 target_link_libraries(leveret_app PRIVATE
     ${part_libraries} leveret_proxy leveret_cluster_node leveret_transport leveret_discovery
@@ -115,7 +116,8 @@ add_executable(leveret
     process/rabbitmq_server.cc
     process/serve.cc
     process/service_manager.cc
-    process/test_command.cc)
+    process/test_command.cc
+    process/verify_backup.cc)
 leveret_optional(leveret KIT "test_command")
 target_include_directories(leveret PRIVATE ${PROJECT_SOURCE_DIR})
 target_compile_definitions(leveret PRIVATE LEVERET_VERSION="${PROJECT_VERSION}")

@@ -36,7 +36,15 @@ Result<std::unique_ptr<Application>> Application::start(const ApplicationOptions
     }
 }
 
-Result<void> Application::build() {
+Result<void> Application::rehearse(const ApplicationOptions& options) {
+    try {
+        return Application(options).bind();
+    } catch (const std::exception& failure) {
+        return error_of(failure, "cannot start");
+    }
+}
+
+Result<void> Application::bind() {
     const Config& config = node_.config;
     std::vector<const Feature*> wanted;
     std::size_t lanes = std::max(1u, config.io_threads);
@@ -46,8 +54,6 @@ Result<void> Application::build() {
         lanes += one->inner_lanes;
         if (one->routes) std::ranges::copy(one->routes(), std::back_inserter(node_.routes));
     }
-    const std::filesystem::path& data_dir = config.data_dir;
-    const bool is_new = !data_dir.empty() && !holds_data(data_dir) && !belongs_to_cluster(data_dir);
     LVT_TRY(node_.make_core(lanes));
 
     // All ports are bound first, so that a port in use does not cost a recovery.
@@ -59,7 +65,13 @@ Result<void> Application::build() {
     LVT_TRY(node_.clients.listen(config.tls_listeners, true, amqp));
     for (const Feature* const one : wanted)
         LVT_TRY(node_.services.emplace_back(one->make_service(node_))->bind());
+    return {};
+}
 
+Result<void> Application::build() {
+    const std::filesystem::path& data_dir = node_.config.data_dir;
+    const bool is_new = !data_dir.empty() && !holds_data(data_dir) && !belongs_to_cluster(data_dir);
+    LVT_TRY(bind());
     LVT_TRY(recover());
     if (is_new) LVT_TRY(mark_protocols(data_dir));
     make_watch();
@@ -140,7 +152,7 @@ Result<void> Application::open_control() {
     hooks.speaks_http = node_.serve_http_owner;
     hooks.speaks_amqp = [this](OwnedFd socket) {
         ::fcntl(socket.get(), F_SETFL, ::fcntl(socket.get(), F_GETFL) | O_NONBLOCK);
-        node_.clients.serve_amqp(std::move(socket), 0, true);
+        node_.clients.serve_amqp(std::move(socket), true);
     };
     hooks.cluster_status = [this] { return node_.cluster_status(); };
     hooks.node_facts = [this] { return node_.facts(); };

@@ -17,6 +17,9 @@ public:
     /// ErrorKind::invalid means a wrong configuration, and its text names the key.
     [[nodiscard]] static Result<std::unique_ptr<Application>> start(
         const ApplicationOptions& options);
+    /// Runs a start until it would open the store: it loads all certificates and binds all ports.
+    /// It starts no thread and contacts nobody, but may write to the data directory.
+    [[nodiscard]] static Result<void> rehearse(const ApplicationOptions& options);
     ~Application() { stop(); }
     Application(const Application&) = delete;
     Application& operator=(const Application&) = delete;
@@ -47,6 +50,8 @@ public:
 private:
     explicit Application(ApplicationOptions options);
 
+    /// Creates the core and the services, and binds their ports.
+    Result<void> bind();
     Result<void> build();
     Result<void> recover();
     void make_watch();

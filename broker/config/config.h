@@ -271,6 +271,9 @@ struct Config {
     std::map<std::string, std::string> cluster_formation;
     /// Only the secret asks for cluster.listener, so a blank node can start without it.
     bool cluster_listener_is_implied = false;
+    /// Every listener takes a free port instead of its own. Only `leveret doctor` sets this.
+    bool binds_free_ports = false;
+    std::uint16_t port_to_bind(std::uint16_t port) const { return binds_free_ports ? 0 : port; }
     /// It is cluster_formation.target_cluster_size_hint.
     std::uint32_t target_cluster_size = 1;
     /// Nothing: the file does not say.

@@ -28,6 +28,7 @@ leveret_library(leveret_ctl COLD
         stream_verbs.cc
         target_node.cc
         verb.cc
+        verb_help.cc
         wait_verbs.cc
     LIBRARIES leveret_protocol leveret_config leveret_auth leveret_amqp_client leveret_drain leveret_net
         Boost::json)

@@ -8,6 +8,7 @@
 
 #include <boost/json/object.hpp>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <netdb.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -141,12 +142,20 @@ template <bool Fails, bool LocalOnly = false>
 int check_alarms(VerbContext& context) {
     // A broker of version 0.4.0 reports only the alarms of its whole cluster.
     const bool is_local = LocalOnly && context.status.contains("local_alarms");
-    const json::value& alarms = context.status[is_local ? "local_alarms" : "alarms"];
-    if (!Fails && context.wants_json()) return print_named(context, "alarms", alarms);
-    std::string text;
-    if (alarms.is_array())
-        for (const json::value& alarm : alarms.get_array())
-            text.append(text.empty() ? "" : ", ").append(cell_text(alarm));
+    if (is_local) {
+        context.status["alarms"] = json::value(context.status.at("local_alarms"));
+        context.status.erase("node_alarms");
+    }
+    if (!Fails && context.wants_json()) {
+        json::object out{
+            {"alarms", array_field(context.status, "alarms")},
+            {"node", context.node},
+            {"result", "ok"}};
+        if (const json::array& all = array_field(context.status, "node_alarms"); !all.empty())
+            out["node_alarms"] = all;
+        return context.print_json(out);
+    }
+    std::string text = fmt::to_string(fmt::join(alarm_texts(context.status), ", "));
     const char* const none = LocalOnly ? "local alarms" : "alarms, local or clusterwide";
     if (text.empty())
         return context.print(fmt::format("Node {} reported no {}", context.node, none));
@@ -368,47 +377,47 @@ std::optional<ArgumentFault> check_period(const CtlOptions& options) {
 
 constexpr CtlVerb kCheckVerbs[] = {
     {{"alarms"},
-     "Lists resource alarms",
+     {VerbGroup::basics, "Lists the memory and disk alarms of all nodes"},
      "Asking node {node} to report any known resource alarms ...",
      {.run = check_alarms<false>}},
     {{"check_alarms"},
-     "Fails if there is a resource alarm",
+     {VerbGroup::checks, "Fails if any node has a memory or disk alarm"},
      "Asking node {node} to report any local resource alarms ...",
      {.run = check_alarms<true>}},
     {{"check_local_alarms"},
-     "Fails if there is a resource alarm on the node",
+     {VerbGroup::checks, "Fails if this node has a memory or disk alarm"},
      "Asking node {node} to report any local resource alarms ...",
      {.run = check_alarms<true, true>}},
     {{"check_running"},
-     "Fails if the broker has not started",
+     {VerbGroup::checks, "Fails if the broker has not started"},
      "Checking if RabbitMQ is running on node {node} ...",
      {.run = check_running<true>, .app = App::any}},
     {{"check_virtual_hosts"},
-     "Fails if a virtual host is down",
+     {VerbGroup::checks, "Fails if a virtual host is down"},
      "Checking if all vhosts are running on node {node} ...",
      {.run = check_vhosts}},
     {{"check_port_connectivity"},
-     "Connects to every listener",
+     {VerbGroup::checks, "Connects to every listener"},
      "Testing TCP connections to all active listeners on node {node} ...",
      {.run = check_port_connectivity}},
     {{"check_port_listener", "<port>", 1, 1},
-     "Fails if nothing listens on the port",
+     {VerbGroup::checks, "Fails if nothing listens on the port", "5672"},
      "Asking node {node} if there's an active listener on port {0} ...",
      {.run = check_port_listener, .check = check_port}},
     {{"check_protocol_listener", "<protocol>", 1, 1},
-     "Fails if nothing listens for the protocol",
+     {VerbGroup::checks, "Fails if nothing listens for the protocol", "amqp"},
      "Asking node {node} if there's an active listener for protocol {0} ...",
      {.run = check_protocol_listener}},
     {{"check_certificate_expiration", "[--within <period>] [--unit <unit>]", 0, 0, "within unit"},
-     "Fails if a certificate expires soon",
+     {VerbGroup::checks, "Fails if a certificate expires soon", "--within 2 --unit weeks"},
      "Checking certificate expiration on node {node} ...",
      {.run = check_certificate_expiration, .check = check_period}},
     {{"check_if_node_is_quorum_critical"},
-     "Fails if queues would lose their quorum without the node",
+     {VerbGroup::checks, "Fails if queues would lose their quorum without the node"},
      "",
      {.run = check_needed<kByQuorum>}},
     {{"check_if_node_is_mirror_sync_critical"},
-     "Fails if mirrored queues would lose messages without the node",
+     {VerbGroup::checks, "Fails if mirrored queues would lose messages without the node"},
      "",
      {.run = check_needed<kByMirrors>}},
     {{"check_for_quorum_queues_without_an_elected_leader",
@@ -416,27 +425,27 @@ constexpr CtlVerb kCheckVerbs[] = {
       0,
       1,
       "across-all-vhosts"},
-     "Fails if a replicated queue has no leader",
+     {VerbGroup::checks, "Fails if a replicated queue has no leader", "--across-all-vhosts"},
      "Checking whether replicated queues have a leader on node {node} ...",
      {.run = check_leaders}},
     {{"is_running"},
-     "Checks whether the broker has started",
+     {VerbGroup::checks, "Checks whether the broker has started"},
      "Asking node {node} for its status ...",
      {.run = check_running<false>, .app = App::any}},
     {{"is_booting"},
-     "Checks whether the broker is starting",
+     {VerbGroup::checks, "Checks whether the broker is starting"},
      "Asking node {node} for its boot status ...",
      {.run = check_booting, .app = App::any}},
     {{"listeners"},
-     "Lists listeners",
+     {VerbGroup::basics, "Lists the ports for clients"},
      "Asking node {node} to report its protocol listeners ...",
      {.run = list_listeners}},
     {{"check_login_backends"},
-     "Fails if a login backend is disabled, or its last request has failed",
+     {VerbGroup::checks, "Fails if a login backend is disabled, or its last request has failed"},
      "Checking the login backends of node {node} ...",
      {.run = check_login_backends}},
     {{"node_health_check"},
-     "Fails if the node cannot serve its clients",
+     {VerbGroup::checks, "Fails if the node cannot serve its clients, or has damaged data"},
      "Checking health of node {node} ...",
      {.run = check_health}},
 };

@@ -4,6 +4,7 @@
 #include "broker/config/load/environment.h"
 #include "broker/config/load/load_config.h"
 #include "broker/config/load/plugins.h"
+#include "broker/ctl/verb_options.h"
 #include "protocol/base/parse_number.h"
 
 #include <CLI/CLI.hpp>
@@ -18,69 +19,6 @@ std::string program_name(const char* argv0) {
     const std::string name = std::filesystem::path{argv0}.filename().string();
     return name.starts_with("rabbitmq") ? name : "leveret ctl";
 }
-
-/// Options that one verb or another has; Verb::options says which.
-struct VerbOption {
-    const char* flags;
-    const char* name;
-    bool takes_value;
-};
-constexpr VerbOption kVerbOptions[] = {
-    {"--online", "online", false},
-    {"--offline", "offline", false},
-    {"--local", "local", false},
-    {"--disc", "disc", false},
-    {"--ram", "ram", false},
-    {"--allow-incomplete", "allow-incomplete", false},
-    {"--report-only", "report-only", false},
-    {"--give-up-messages", "give-up-messages", false},
-    {"-e,--if-empty", "if-empty", false},
-    {"-u,--if-unused", "if-unused", false},
-    {"--global", "global", false},
-    {"--used", "used", false},
-    {"--user", "user", true},
-    {"--priority", "priority", true},
-    {"--apply-to", "apply-to", true},
-    {"--description", "description", true},
-    {"--tags", "tags", true},
-    {"--default-queue-type", "default-queue-type", true},
-    {"--pre-hashed-password", "pre-hashed-password", false},
-    {"--format", "format", true},
-    {"--skip-if-unchanged", "skip-if-unchanged", false},
-    {"--across-all-vhosts", "across-all-vhosts", false},
-    {"--per-connection-delay", "per-connection-delay", true},
-    {"--limit", "limit", true},
-    {"--within", "within", true},
-    {"--unit", "unit", true},
-    {"-P,--pid", "pid", true},
-    {"--from", "from", true},
-    {"--queue", "queue", true},
-    {"--vhost-pattern", "vhost-pattern", true},
-    {"--queue-pattern", "queue-pattern", true},
-    {"--errors-only", "errors-only", false},
-    {"--all", "all", false},
-    {"--offset", "offset", false},
-    {"--writer", "writer", false},
-    {"--stream", "stream", true},
-    {"--reference", "reference", true},
-    {"--preferred-leader-node", "preferred-leader-node", true},
-    {"--partitions", "partitions", true},
-    {"--binding-keys,--routing-keys", "binding-keys", true},
-    {"--max-length-bytes", "max-length-bytes", true},
-    {"--max-age", "max-age", true},
-    {"--stream-max-segment-size-bytes", "stream-max-segment-size-bytes", true},
-    {"--leader-locator", "leader-locator", true},
-    {"--initial-cluster-size", "initial-cluster-size", true},
-    {"--cipher", "cipher", true},
-    {"--hash", "hash", true},
-    {"--iterations", "iterations", true},
-    {"-N,--number", "number", true},
-    {"-d,--duration", "duration", true},
-    {"--wait", "wait", false},
-    {"--no-wait", "no-wait", false},
-    {"--only-down", "only-down", false},
-    {"--opt-in,--experimental", "opt-in", false},
-};
 
 /// rabbitmq-plugins has these instead, and gives -e another meaning.
 constexpr VerbOption kPluginOptions[] = {

@@ -116,7 +116,7 @@ constexpr CtlVerb kDefinitionVerbs[] = {
       1,
       1,
       "format"},
-     "Exports definitions in JSON",
+     {VerbGroup::data, "Exports definitions in JSON", "definitions.json"},
      "",
      {.sends = "vhost", .print = write_export, .run = run_export, .check = check_export}},
     {{"import_definitions",
@@ -124,7 +124,7 @@ constexpr CtlVerb kDefinitionVerbs[] = {
       0,
       1,
       "format skip-if-unchanged"},
-     "Imports definitions in JSON from a file",
+     {VerbGroup::data, "Imports definitions in JSON from a file", "-"},
      "",
      {.sends = "vhost", .print = print_import, .run = run_import, .check = check_import}},
 };

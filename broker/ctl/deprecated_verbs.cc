@@ -37,11 +37,13 @@ int print_deprecated_check(VerbContext& context, json::array& rows) {
 
 constexpr CtlVerb kDeprecatedVerbs[] = {
     {{"list_deprecated_features", "[--used]", 0, 0, "used"},
-     "Lists the features that RabbitMQ 4.3 refuses, or the clients that use them",
+     {VerbGroup::clients,
+      "Lists the features that RabbitMQ 4.3 refuses, or the clients that use them",
+      "--used"},
      "",
      {.table = "name deprecation_phase state desc", .run = run_list_deprecated}},
     {{"check_if_any_deprecated_features_are_used"},
-     "Fails if a client has used a feature that RabbitMQ 4.3 refuses",
+     {VerbGroup::checks, "Fails if a client has used a feature that RabbitMQ 4.3 refuses"},
      "Checking if any deprecated features are used ...",
      {.request = "list_deprecated_uses", .print_list = print_deprecated_check}},
 };

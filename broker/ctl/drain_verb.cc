@@ -307,7 +307,9 @@ int run_drain(VerbContext& context) {
 
 constexpr CtlVerb kDrainVerbs[] = {
     {{"drain", "--from <amqp url> [--queue <pattern>] [--vhost <vhost>]", 0, 0, "from queue"},
-     "Moves the messages that wait in another broker into the same queues here",
+     {VerbGroup::data,
+      "Moves the messages that wait in another broker into the same queues here",
+      "--from amqp://guest:guest@old-broker:5672 --queue '^jobs'"},
      "",
      {.run = run_drain, .check = check_drain}},
 };

@@ -126,23 +126,32 @@ int run_list_ciphers(const CtlOptions& options, std::ostream& out, std::ostream&
 }
 
 constexpr CtlVerb cipher_verb(
-    std::string_view name, std::string_view help, decltype(VerbAction::run_alone) run) {
+    std::string_view name, std::string_view summary, std::string_view example,
+    decltype(VerbAction::run_alone) run) {
     constexpr std::string_view kUsage =
         "<value> <passphrase> [--cipher <cipher>] [--hash <hash>] [--iterations <count>]";
     return {
         {name, kUsage, 0, 2, "cipher hash iterations"},
-        help,
+        {VerbGroup::other, summary, example},
         "",
         {.run_alone = run, .check = check_cipher_options}};
 }
 
 constexpr CtlVerb kEncryptionVerbs[] = {
-    cipher_verb("encode", "Encrypts a value for advanced.config", run_encode<false>),
-    cipher_verb("decode", "Decrypts a value of advanced.config", run_decode<false>),
-    cipher_verb("encrypt_conf_value", "Encrypts a value for rabbitmq.conf", run_encode<true>),
-    cipher_verb("decrypt_conf_value", "Decrypts a value of rabbitmq.conf", run_decode<true>),
+    cipher_verb(
+        "encode", "Encrypts a value for advanced.config", R"('<<"secret">>' passphrase)",
+        run_encode<false>),
+    cipher_verb(
+        "decode", "Decrypts a value of advanced.config", R"('{encrypted,<<"VALUE">>}' passphrase)",
+        run_decode<false>),
+    cipher_verb(
+        "encrypt_conf_value", "Encrypts a value for rabbitmq.conf", "secret passphrase",
+        run_encode<true>),
+    cipher_verb(
+        "decrypt_conf_value", "Decrypts a value of rabbitmq.conf", "encrypted:VALUE passphrase",
+        run_decode<true>),
     {{"list_ciphers"},
-     "Lists the ciphers of the encoding commands",
+     {VerbGroup::other, "Lists the ciphers of the encoding commands"},
      "",
      {.run_alone = run_list_ciphers}},
 };

@@ -122,7 +122,9 @@ int run_eval(VerbContext& context) {
 
 constexpr CtlVerb kEvalVerbs[] = {
     {{"eval", "<expression>", 0, kAnyNumber},
-     "Answers the Erlang calls that deployment tools make, and refuses all others",
+     {VerbGroup::other,
+      "Answers the Erlang calls that deployment tools make, and refuses all others",
+      "'node().'"},
      "",
      {.run = run_eval, .app = App::any}},
 };

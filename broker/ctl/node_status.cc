@@ -2,6 +2,7 @@
 
 #include "broker/config/load/plugins.h"
 #include "broker/ctl/ctl_output.h"
+#include "protocol/base/json_fields.h"
 
 #include <boost/json/array.hpp>
 #include <boost/json/value.hpp>
@@ -46,6 +47,22 @@ std::string listener_purpose(std::string_view protocol) {
             if (one->protocol && protocol == fmt::format(fmt::runtime(form), one->name))
                 return fmt::format("{}{}", one->title, transport);
     return protocol.ends_with("/ssl") ? "AMQP 0-9-1 over TLS" : "AMQP 0-9-1";
+}
+
+std::vector<std::string> alarm_texts(const json::object& status) {
+    std::vector<std::string> texts;
+    for (const json::value& alarm : rows(status, "alarms")) {
+        const std::string name = cell_text(alarm);
+        const std::size_t before = texts.size();
+        for (const json::value& one : rows(status, "node_alarms")) {
+            if (name.find(string_field(one, "resource")) == std::string::npos) continue;
+            const std::string node = string_field(one, "node");
+            texts.push_back(node == text(status, "node") ? name : name + " on node " + node);
+        }
+        // A broker of version 0.4.0 does not report the node.
+        if (texts.size() == before) texts.push_back(name);
+    }
+    return texts;
 }
 
 json::object rabbitmq_status(const json::object& status) {
@@ -97,13 +114,14 @@ void print_status(std::ostream& out, const json::object& status) {
         << "Is under maintenance?: "
         << (get(status, "under_maintenance") == json::value(true) ? "true" : "false") << '\n'
         << "RabbitMQ version: " << text(status, "version") << '\n'
+        << "Leveret version: " << string_field(status, "leveret_version", "before 0.5.0") << '\n'
         << "Node name: " << text(status, "node") << '\n'
         << "\nData directory\n\n"
         << "Node data directory: " << text(status, "data_dir") << '\n'
         << "\nAlarms\n\n";
-    const json::array alarms = rows(status, "alarms");
+    const std::vector<std::string> alarms = alarm_texts(status);
     if (alarms.empty()) out << "(none)\n";
-    for (const json::value& alarm : alarms) out << cell_text(alarm) << '\n';
+    for (const std::string& alarm : alarms) out << alarm << '\n';
     out << "\nMemory\n\n"
         << "Total memory used: " << gigabytes(status, "memory_bytes") << '\n'
         << "Calculation strategy: anonymous\n"

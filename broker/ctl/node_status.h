@@ -4,6 +4,8 @@
 #include <boost/json/object.hpp>
 
 #include <ostream>
+#include <string>
+#include <vector>
 
 namespace lvt::broker {
 
@@ -12,6 +14,9 @@ namespace lvt::broker {
 
 /// Sections with headings, as rabbitmqctl prints them.
 void print_status(std::ostream& out, const boost::json::object& status);
+
+/// Describes each alarm of the cluster. The text names the node if that is another than this one.
+[[nodiscard]] std::vector<std::string> alarm_texts(const boost::json::object& status);
 
 /// What a listener of that protocol is for, in RabbitMQ's words.
 [[nodiscard]] std::string listener_purpose(std::string_view protocol);

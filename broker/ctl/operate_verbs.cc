@@ -2,6 +2,7 @@
 #include "broker/config/values.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
+#include "protocol/base/json_fields.h"
 
 #include <fmt/format.h>
 #include <poll.h>
@@ -118,6 +119,14 @@ int run_backup(VerbContext& context) {
         report["result"] = "ok";
         return context.print_json(report);
     }
+    const std::string messages =
+        fmt::format(" with {} message(s)", count_field(report, "messages"));
+    if (report.contains("bytes"))
+        context.banner(fmt::format(
+            "Saved the definitions and {} queue(s){}, in {:.1f} MB. `leveret verify` lists them.",
+            count_field(report, "queues"),
+            report.contains("messages") ? messages : "",
+            static_cast<double>(count_field(report, "bytes")) / 1e6));
     if (report["definitions_complete"] == json::value(false))
         context.out << "The backup may lack recent changes of definitions.\n";
     print_backup_gaps(
@@ -185,17 +194,19 @@ int run_list_hashes(VerbContext& context) {
 
 constexpr CtlVerb kOperateVerbs[] = {
     {{"purge_queue", "<queue>", 1, 1},
-     "Purges a queue (removes all messages in it)",
+     {VerbGroup::queues, "Deletes the ready messages of a queue", "jobs"},
      "Purging queue '{0}' in vhost '{vhost}' ...",
      {.sends = "vhost queue"}},
     {{"delete_queue", "<queue_name> [--if-empty|-e] [--if-unused|-u]", 1, 1, "if-empty if-unused"},
-     "Deletes a queue",
+     {VerbGroup::queues, "Deletes a queue", "jobs --if-empty"},
      "",
      {.sends = "vhost queue",
       .outcome = "Queue was successfully deleted with {reply} ready messages",
       .run = run_delete_queue}},
     {{"close_connection", "<connection pid> <explanation>", 2, 2},
-     "Instructs the broker to close the connection associated with the Erlang process id",
+     {VerbGroup::clients,
+      "Closes a connection, given its column pid",
+      "'<rabbit@mq1.1.42.0>' 'It is stuck'"},
      "Closing connection {0}, reason: {1}...",
      {.request = "close_connections", .run = run_close_connection}},
     {{"close_all_connections",
@@ -204,45 +215,49 @@ constexpr CtlVerb kOperateVerbs[] = {
       1,
       1,
       "global limit per-connection-delay"},
-     "Instructs the broker to close all connections for the specified vhost or entire RabbitMQ "
-     "node",
+     {VerbGroup::clients,
+      "Closes all connections to a virtual host, or to this node",
+      "--vhost shop Maintenance"},
      "",
      {.run = run_close_all_connections, .check = check_close_all}},
     {{"close_all_user_connections", "<username> <explanation>", 2, 2},
-     "Closes all connections of a user, on all nodes",
+     {VerbGroup::clients,
+      "Closes all connections of a user, on all nodes",
+      "worker 'The password has changed'"},
      "Closing connections of user {0}, reason: {1}...",
      {.run = run_close_user_connections}},
     {{"trace_on", "[--vhost <vhost>]"},
-     "Starts message tracing",
+     {VerbGroup::queues, "Copies all messages to the exchange amq.rabbitmq.trace"},
      "Starting tracing for vhost \"{vhost}\" ...",
      {.sends = "vhost", .outcome = "Trace enabled for vhost {vhost}", .print = print_trace}},
     {{"trace_off", "[--vhost <vhost>]"},
-     "Stops message tracing",
+     {VerbGroup::queues, "Stops copying messages to that exchange"},
      "Stopping tracing for vhost \"{vhost}\" ...",
      {.sends = "vhost", .outcome = "Trace disabled for vhost {vhost}", .print = print_trace}},
     {{"set_vm_memory_high_watermark", "<fraction> | absolute <value>", 1, 2},
-     "Sets the vm_memory_high_watermark setting",
+     {VerbGroup::node, "Sets the memory limit of this node until it stops", "absolute 1GB"},
      "",
      {.run = run_set_threshold<true>, .check = check_threshold<true>}},
     {{"set_disk_free_limit", "<disk_limit> | mem_relative <fraction>", 1, 2},
-     "Sets the disk_free_limit setting",
+     {VerbGroup::node, "Sets the free disk space that this node needs, until it stops", "2GB"},
      "",
      {.run = run_set_threshold<false>, .check = check_threshold<false>}},
     {{"backup", "<directory> [--allow-incomplete]", 1, 1, "allow-incomplete"},
-     "Copies the data of a running node, which 'leveret serve --data-dir <directory>' opens as a "
-     "new one",
+     {VerbGroup::data,
+      "Copies the data of a running node; `leveret verify` checks the copy",
+      "/var/lib/leveret-backups/monday"},
      "",
      {.run = run_backup}},
     {{"stop_app"},
-     "Stops the RabbitMQ application, leaving the runtime running",
+     {VerbGroup::node, "Closes all connections and ports, while the process keeps running"},
      "Stopping rabbit application on node {node} ...",
      {.app = App::any}},
     {{"start_app"},
-     "Starts the RabbitMQ application but leaves the runtime running",
+     {VerbGroup::node, "Accepts clients again after stop_app"},
      "Starting node {node} ...",
      {.app = App::any}},
     {{"list_hashes"},
-     "Lists hash functions supported by encoding commands",
+     {VerbGroup::other, "Lists the hashes of the encoding commands"},
      "Listing supported hash algorithms ...",
      {.run = run_list_hashes, .app = App::any}},
 };

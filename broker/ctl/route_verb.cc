@@ -47,7 +47,9 @@ int print_route(VerbContext& context, json::value& reply) {
 
 constexpr CtlVerb kRouteVerbs[] = {
     {{"route", "[--vhost <vhost>] <exchange> <routing_key> [<headers>]", 2, 3},
-     "Shows which queues a message would be routed to, without publishing it",
+     {VerbGroup::queues,
+      "Shows which queues a message would be routed to, without publishing it",
+      "shop order.paid"},
      "Checking where exchange '{0}' in vhost '{vhost}' sends a message with routing key '{1}' ...",
      {.sends = "vhost exchange routing_key",
       .print = print_route,

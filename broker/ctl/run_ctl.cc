@@ -21,29 +21,6 @@ namespace {
 constexpr Milliseconds kRetryInterval{20};
 constexpr Milliseconds kAwaitStartup{300'000};
 
-void print_usage(std::ostream& out, const std::string& program) {
-    out << "\nUsage\n\n"
-        << program
-        << " [--data-dir <dir>] [--node <node>] [--timeout <timeout>] [--quiet] [--silent] "
-           "<command> [<command options>]\n\nAvailable commands:\n\n";
-    for (const CtlVerb& verb : verbs()) out << fmt::format("   {:<37} {}\n", verb.name, verb.help);
-    out << fmt::format(
-        "\nUse '{} help <command>' to learn more about a specific command\n", program);
-}
-
-void print_usage_of(std::ostream& out, const std::string& program, const CtlVerb& verb) {
-    out << fmt::format(
-        "\nUsage\n\n{} [--data-dir <dir>] [--node <node>] [--quiet] {}{}{} [--timeout <timeout>] "
-        "[--formatter <table|json|csv>]\n",
-        program,
-        verb.name,
-        verb.usage.empty() ? "" : " ",
-        verb.usage);
-    if (verb.action.columns.empty()) return;
-    out << "\nColumns:\n\n";
-    for (const std::string& column : names_in(verb.action.columns)) out << "   " << column << '\n';
-}
-
 int usage_error(
     std::ostream& err, const CtlOptions& options, const CtlVerb& verb, const ArgumentFault& fault) {
     err << "Error (argument validation): " << fault.text << "\nArguments given:\n\t"
@@ -229,7 +206,7 @@ int run_ctl(int argc, const char* const* argv, std::ostream& out, std::ostream& 
                                      : options.args.empty() ? nullptr
                                                             : find_verb(options.args.front());
         if (asked)
-            print_usage_of(out, options.program, *asked);
+            print_help_of(out, options.program, *asked);
         else
             print_usage(out, options.program);
         return 0;

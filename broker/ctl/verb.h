@@ -4,6 +4,7 @@
 #include "broker/ctl/control_client.h"
 #include "broker/ctl/ctl_options.h"
 #include "broker/ctl/exit_codes.h"
+#include "broker/ctl/verb_options.h"
 #include "protocol/base/assert.h"
 
 #include <boost/json/array.hpp>
@@ -114,8 +115,30 @@ struct VerbAction {
     std::string_view bare_errors = {};
 };
 
+/// The sections of the help, in their order.
+enum class VerbGroup : std::uint8_t {
+    basics,
+    queues,
+    clients,
+    checks,
+    node,
+    data,
+    access,
+    policies,
+    cluster,
+    replicas,
+    other,
+};
+
+struct VerbHelp {
+    VerbGroup group = VerbGroup::other;
+    std::string_view summary;
+    /// These words follow the verb in its example, quoted for a shell.
+    std::string_view example = {};
+};
+
 struct CtlVerb : VerbSyntax {
-    std::string_view help;
+    VerbHelp help;
     /// The line that precedes the action. It is a pattern for VerbContext::expand().
     std::string_view banner = {};
     VerbAction action = {};
@@ -145,6 +168,15 @@ struct CtlVerb : VerbSyntax {
 [[nodiscard]] const CtlVerb* find_verb(std::string_view name);
 /// Returns why the broker lacks this verb of RabbitMQ, or an empty string for any other word.
 [[nodiscard]] std::string_view why_absent(std::string_view verb);
+
+[[nodiscard]] std::string_view group_title(VerbGroup group);
+[[nodiscard]] std::vector<VerbOption> options_of(const CtlVerb& verb);
+/// Lists all verbs by group.
+void print_usage(std::ostream& out, const std::string& program);
+/// Prints the verb's syntax and columns, as after a wrong command line.
+void print_usage_of(std::ostream& out, const std::string& program, const CtlVerb& verb);
+/// Prints that, and also the verb's purpose, options and example.
+void print_help_of(std::ostream& out, const std::string& program, const CtlVerb& verb);
 
 /// Prints the banner of `context.verb`, and runs its action. Returns the exit code.
 int run_verb(VerbContext& context);

@@ -232,20 +232,19 @@ std::optional<ArgumentFault> check_count(const CtlOptions& options) {
 
 constexpr CtlVerb kWaitVerbs[] = {
     {{"wait", "[<pidfile>] [--pid|-P <pid>]", 0, 1, "pid"},
-     "Waits for RabbitMQ node startup by monitoring a local PID file. See also 'rabbitmqctl "
-     "await_online_nodes'",
+     {VerbGroup::node, "Waits until the broker with that process ID has started", "--pid 1234"},
      "",
      {.run_alone = run_wait, .check = check_wait}},
     {{"await_online_nodes", "<count>", 1, 1},
-     "Waits for <count> nodes to join the cluster",
+     {VerbGroup::cluster, "Waits for <count> nodes to join the cluster", "3"},
      "",
      {.run = run_await_online_nodes, .check = check_count}},
     {{"await_online_quorum_plus_one"},
-     "Waits for all quorum queues to have an above minimum online quorum",
+     {VerbGroup::cluster, "Waits until every replicated queue can do without this node"},
      "",
      {.run = run_await_quorum<false>}},
     {{"await_online_synchronized_mirror"},
-     "Waits for all classic mirrored queues to have a synchronized mirror online",
+     {VerbGroup::cluster, "Waits until every replicated classic queue can do without this node"},
      "",
      {.run = run_await_quorum<true>}},
 };

@@ -81,13 +81,13 @@ constexpr std::string_view kMqttColumns =
 
 constexpr CtlVerb kMqttVerbs[] = {
     {{"list_mqtt_connections", "[--no-table-headers] [<column> ...]", 0, kAnyNumber},
-     "Lists MQTT connections",
+     {VerbGroup::clients, "Lists MQTT connections", "client_id"},
      "Listing MQTT connections ...",
      {.run = [](VerbContext& context) { return list_connections_of(context, "MQTT"); },
       .columns = kMqttColumns,
       .columns_shown = 2}},
     {{"list_web_mqtt_connections", "[--no-table-headers] [<column> ...]", 0, kAnyNumber},
-     "Lists Web MQTT connections",
+     {VerbGroup::clients, "Lists Web MQTT connections", "client_id"},
      "Listing Web MQTT connections ...",
      {.run = [](VerbContext& context) { return list_connections_of(context, "Web MQTT"); },
       .columns = kMqttColumns,

@@ -43,11 +43,11 @@ void adapt_sqs_to_tests(Config& config, bool is_exposed) {
 
 constexpr CtlVerb kSqsVerbs[] = {
     {{"add_sqs_key", "[--vhost <vhost>] <username> <access_key> <secret_key>", 3, 3},
-     "Adds an SQS access key for a user",
+     {VerbGroup::access, "Adds an SQS access key for a user", "worker ACCESSKEY secret-key"},
      "Adding an SQS key for user \"{0}\" in vhost \"{vhost}\" ...",
      {.sends = "vhost args given", .bare_errors = "Virtual host '"}},
     {{"delete_sqs_key", "[--vhost <vhost>] <access_key>", 1, 1},
-     "Deletes an SQS access key",
+     {VerbGroup::access, "Deletes an SQS access key", "ACCESSKEY"},
      "Deleting key \"{0}\" of SQS in vhost \"{vhost}\" ...",
      {.sends = "vhost args given", .bare_errors = "Virtual host '"}},
 };

@@ -59,7 +59,7 @@ constexpr std::string_view kStompColumns =
 
 constexpr CtlVerb kStompVerbs[] = {
     {{"list_stomp_connections", "[--no-table-headers] [<column> ...]", 0, kAnyNumber},
-     "Lists STOMP connections",
+     {VerbGroup::clients, "Lists STOMP connections"},
      "Listing STOMP connections ...",
      {.run = [](VerbContext& context) { return list_connections_of(context, "STOMP"); },
       .columns = kStompColumns,

@@ -26,6 +26,8 @@ struct Options {
     std::vector<std::string> set;
     std::string formatter = "table";
     std::string definitions;
+    std::string backup;
+    std::string scratch;
     TestArguments test;
 };
 
@@ -38,6 +40,18 @@ void add_config_options(CLI::App& command, Options& options) {
         "--isolated",
         options.isolated,
         "ignore the machine's configuration files and all environment variables");
+}
+
+void add_formatter(CLI::App& command, Options& options) {
+    command.add_option("--formatter", options.formatter, "table or json")
+        ->check(CLI::IsMember({"table", "json"}));
+}
+
+void add_verify_options(CLI::App& verify, Options& options) {
+    verify.add_option("directory", options.backup, "the backup")->required();
+    verify.add_option(
+        "--scratch", options.scratch, "where its temporary copy goes, instead of /tmp");
+    add_formatter(verify, options);
 }
 
 void add_serve_options(CLI::App& serve, Options& options) {
@@ -107,7 +121,7 @@ std::optional<ConfigArguments> config_arguments(const Options& options) {
 }  // namespace
 
 std::variant<CommandLine, int> parse_command_line(int argc, const char* const* argv) {
-    CLI::App app{"Leveret, an AMQP 0-9-1 broker", "leveret"};
+    CLI::App app{"Leveret, a message broker for AMQP 0-9-1, MQTT, STOMP and SQS", "leveret"};
     app.set_version_flag("--version", "leveret " LEVERET_VERSION);
     app.require_subcommand(1);
     Options options;
@@ -116,13 +130,14 @@ std::variant<CommandLine, int> parse_command_line(int argc, const char* const* a
     add_serve_options(*serve, options);
     CLI::App* const config = app.add_subcommand("config", "print the effective configuration");
     add_config_options(*config, options);
-    config->add_option("--formatter", options.formatter, "table or json")
-        ->check(CLI::IsMember({"table", "json"}));
+    add_formatter(*config, options);
     CLI::App* const doctor = app.add_subcommand("doctor", "check whether a broker can start here");
     add_config_options(*doctor, options);
     CLI::App* const files =
         app.add_subcommand("files", "list the broker's own entries in its data directory");
     add_config_options(*files, options);
+    CLI::App* const verify = app.add_subcommand("verify", "check a backup, and list its queues");
+    add_verify_options(*verify, options);
     const CLI::App* const tables =
         app.add_subcommand("tables", "print the known keys, routes, verbs and arguments as JSON");
     CLI::App* const test = app.add_subcommand("test", "run a broker for tests, with the test kit");
@@ -157,7 +172,9 @@ std::variant<CommandLine, int> parse_command_line(int argc, const char* const* a
     if (doctor->parsed()) verb = CommandLine::Verb::doctor;
     if (files->parsed()) verb = CommandLine::Verb::files;
     if (tables->parsed()) verb = CommandLine::Verb::tables;
-    return CommandLine{verb, std::move(*arguments), options.formatter == "json"};
+    if (verify->parsed()) verb = CommandLine::Verb::verify;
+    const bool json = options.formatter == "json";
+    return CommandLine{verb, std::move(*arguments), json, {}, {options.backup, options.scratch}};
 }
 
 }  // namespace lvt::broker

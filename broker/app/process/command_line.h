@@ -3,19 +3,21 @@
 
 #include "broker/app/process/serve.h"
 #include "broker/app/process/test_command.h"
+#include "broker/app/process/verify_backup.h"
 
 #include <variant>
 
 namespace lvt::broker {
 
 struct CommandLine {
-    enum class Verb { serve, config, doctor, files, tables, test };
+    enum class Verb { serve, config, doctor, files, tables, test, verify };
 
     Verb verb = Verb::serve;
     ConfigArguments arguments;
-    /// `config` prints JSON.
+    /// `config` or `verify` prints JSON.
     bool json = false;
     TestArguments test = {};
+    VerifyArguments verify = {};
 };
 
 /// argv[0] is the program. If there is nothing to run (--help, or an invalid option), it prints the

@@ -1,22 +1,23 @@
 #include "broker/app/process/doctor.h"
 
 #include "broker/amqp_client/server_greeting.h"
+#include "broker/app/application.h"
+#include "broker/app/process/scratch_directory.h"
 #include "broker/config/feature.h"
 #include "broker/config/host/data_dir.h"
 #include "broker/config/host/machine.h"
 #include "broker/config/values.h"
 #include "broker/ctl/control_client.h"
+#include "broker/management/json/definitions.h"
 #include "broker/member/cluster_server.h"
 #include "broker/net/accept/listener.h"
 #include "broker/net/io/event_loop.h"
-#include "broker/net/tls/tls_context.h"
 #include "broker/node/data_directory.h"
-#include "broker/node/startup_definitions.h"
-#include "protocol/base/random.h"
 #include "storage/posix_fs.h"
 
 #include <sys/stat.h>
 #include <sys/timex.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -34,11 +35,22 @@ constexpr double kBytesOfGigabyte = 1e9;
 /// The index is a Finding::Kind.
 constexpr std::array kFindingWords{"ok", "warning", "problem"};
 
-class Silence final : public LogSink {
+/// Turns the warnings of a start into findings.
+class WarningCollector final : public LogSink {
 public:
-    void write(LogLevel, std::string_view) override {}
-    bool enabled(LogLevel) const override { return false; }
+    explicit WarningCollector(std::vector<Finding>& findings) : findings_(findings) {}
+
+    void write(LogLevel level, std::string_view line) override {
+        if (enabled(level) && std::ranges::count(findings_, line, &Finding::text) == 0)
+            findings_.push_back({FindingKind::warning, std::string(line)});
+    }
+    bool enabled(LogLevel level) const override { return level >= LogLevel::warning; }
+
+private:
+    std::vector<Finding>& findings_;
 };
+
+bool is_problem(const Finding& finding) { return finding.kind == FindingKind::problem; }
 
 struct Port : ConfiguredPort {
     bool amqp = false;
@@ -67,7 +79,7 @@ std::vector<Port> ports_of(const Config& config) {
 /// Binds the port for a moment, as the broker will.
 Finding examine_port(const Port& port) {
     EventLoop loop;
-    Silence log;
+    NullLogSink log;
     const SystemClock clock;
     const ListenerOptions options{
         .host = port.address.host, .port = port.address.port, .late = true};
@@ -101,31 +113,67 @@ Finding examine_data_directory(const Config& config) {
                    config.disk_free_limit_bytes)};
 }
 
-/// Loads the certificates and keys of the TLS ports without which the broker does not start.
-void examine_certificates(const Config& config, std::vector<Finding>& findings) {
-    const auto load = [&findings](const TlsConfig& tls) {
-        Silence log;
-        const SystemClock clock;
-        const auto context = TlsContext::load(tls, clock, log);
-        findings.push_back(
-            context.has_value()
-                ? Finding{FindingKind::ok, tls.key + ": the certificate and its key can be used"}
-                : Finding{FindingKind::problem, context.error().message});
-    };
-    if (!config.tls_listeners.empty()) load(config.tls);
-    for_each_http_ports(config, [&load](const std::string&, const HttpPorts& ports) {
-        if (ports.tls_listener) load(ports.tls);
-    });
+/// Runs the real start on an empty directory, because it must not change the broker's own.
+Finding examine_start(ApplicationOptions options) {
+    ScratchDirectory scratch;
+    if (const Result<void> made = scratch.create(); made.has_error())
+        return {FindingKind::warning, "the start is not tried: " + made.error().message};
+    if (!options.config.data_dir.empty()) options.config.data_dir = scratch.path();
+    const Result<void> started = Application::rehearse(options);
+    if (started.has_error()) return {FindingKind::problem, started.error().message};
+    return {FindingKind::ok, "a trial start has loaded the certificates and opened the ports"};
 }
 
-Finding examine_definitions(const Config& config) {
-    Silence log;
-    SystemRandom random;
-    const auto files = read_startup_definitions(config, nullptr, PasswordRule(), random, log);
-    if (files.has_value()) return {FindingKind::ok, "load_definitions: the files can be read"};
+/// Returns the text of the import's error, or an empty string.
+std::string run_import(NodeParts& node, ChangeDefinitions import) {
+    AdminRequest request = std::move(import);
+    node.core->administer(AdminId(1), request, node.clock.now());
+    for (;;) {
+        TurnOutput& output = node.core->end_turn(node.clock.now());
+        if (!output.answers.empty()) {
+            std::string fault = fault_of_import(output.answers.front().reply);
+            output.clear();
+            return fault;
+        }
+        output.clear();
+        node.core->on_timer(node.clock.now());
+    }
+}
+
+/// Imports the files into a core in memory, which has no ports and runs no links.
+Finding examine_definitions(ApplicationOptions options) {
+    const bool has_definitions =
+        holds_data(options.config.data_dir) || wants_cluster(options.config);
+    options.config.data_dir.clear();
+    NodeParts node(std::move(options), [](const Error&) {});
     // The broker skips a faulty file that no setting names.
-    const bool stops_start = !config.definitions_are_unnamed;
-    return {stops_start ? FindingKind::problem : FindingKind::warning, files.error().message};
+    const FindingKind kind =
+        node.config.definitions_are_unnamed ? FindingKind::warning : FindingKind::problem;
+    if (node.make_core(1).has_error() || node.recover().has_error())
+        return {FindingKind::warning, "load_definitions: the import is not tried"};
+    auto files =
+        read_startup_definitions(node.config, nullptr, node.passwords, node.random, node.log);
+    if (files.has_error()) return {kind, files.error().message};
+    for (DefinitionFile& file : *files) {
+        const std::string fault = run_import(node, std::move(file.import));
+        if (fault.empty()) continue;
+        const std::string text = fmt::format("{}: {}", file.path, fault);
+        if (!has_definitions) return {kind, text};
+        return {FindingKind::warning, text + " (the definitions that the broker has are not read)"};
+    }
+    return {FindingKind::ok, "load_definitions: the files can be imported"};
+}
+
+/// The broker creates the file and its directories, so the nearest existing one must be writable.
+Finding examine_log_file(const std::filesystem::path& file) {
+    std::error_code error;
+    std::filesystem::path there = std::filesystem::absolute(file, error);
+    const bool exists = std::filesystem::exists(there, error);
+    while (!std::filesystem::exists(there, error) && there.has_relative_path())
+        there = there.parent_path();
+    if (std::filesystem::is_directory(there, error) != exists && ::access(there.c_str(), W_OK) == 0)
+        return {FindingKind::ok, fmt::format("log.file: {} can be written", file.string())};
+    return {FindingKind::problem, fmt::format("log.file: cannot write to {}", file.string())};
 }
 
 /// Detects a clock that is behind: no existing file may have been written in the future.
@@ -170,9 +218,18 @@ std::vector<Finding> examine(const Config& config) {
     else
         for (const Port& port : ports_of(config))
             if (port.address.port != 0) findings.push_back(examine_port(port));
+    WarningCollector warnings(findings);
+    const SystemClock clock;
+    RecentLog log(warnings, clock);
+    ApplicationOptions options;
+    options.config = config;
+    options.config.binds_free_ports = runs || std::ranges::any_of(findings, is_problem);
+    options.log = &log;
     if (!config.data_dir.empty()) findings.push_back(examine_data_directory(config));
-    examine_certificates(config, findings);
-    if (!config.load_definitions.empty()) findings.push_back(examine_definitions(config));
+    if (!config.log.file.empty() && config.log.file_level)
+        findings.push_back(examine_log_file(config.log.file));
+    findings.push_back(examine_start(options));
+    if (!config.load_definitions.empty()) findings.push_back(examine_definitions(options));
     findings.push_back(examine_clock(config));
     findings.push_back(examine_open_files());
     return findings;
@@ -184,9 +241,7 @@ int report(const std::vector<Finding>& findings) {
             fmt::format("{:<8} {}\n", kFindingWords[static_cast<std::size_t>(one.kind)], one.text)
                 .c_str(),
             stdout);
-    return std::any_of(findings.begin(), findings.end(), [](const Finding& one) {
-        return one.kind == FindingKind::problem;
-    });
+    return std::ranges::any_of(findings, is_problem) ? 1 : 0;
 }
 
 }  // namespace lvt::broker

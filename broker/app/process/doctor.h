@@ -15,7 +15,7 @@ struct Finding {
     std::string text;
 };
 
-/// Checks the ports, the data directory, the clock and the limit of open files.
+/// Checks the machine, and tries the start and the import of the definitions.
 [[nodiscard]] std::vector<Finding> examine(const Config& config);
 
 /// Prints one line per finding to standard output. Returns the exit code: 1 if there is a problem,

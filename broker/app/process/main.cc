@@ -12,6 +12,7 @@
 #include "broker/config/host/machine.h"
 #include "broker/config/load/load_config.h"
 #include "broker/ctl/run_ctl.h"
+#include "broker/ctl/verb.h"
 #include "storage/owned_entries.h"
 
 #include <fmt/format.h>
@@ -19,8 +20,10 @@
 
 #include <cstdio>
 #include <cstdlib>
+#include <string>
 #include <string_view>
 #include <variant>
+#include <vector>
 
 namespace {
 
@@ -68,12 +71,29 @@ int print_files(const lvt::broker::CommandLine& line) {
     return 0;
 }
 
+int run(int argc, char** argv);
+
+/// `leveret help COMMAND` is `leveret COMMAND --help`, also for a command of `leveret ctl`.
+int print_help(int argc, char** argv) {
+    std::string ctl = "ctl";
+    std::string help = "--help";
+    std::vector<char*> words{argv[0]};
+    if (argc > 2 && lvt::broker::find_verb(argv[2]) != nullptr) words.push_back(ctl.data());
+    words.insert(words.end(), argv + 2, argv + argc);
+    words.push_back(help.data());
+    return run(static_cast<int>(words.size()), words.data());
+}
+
 int run(int argc, char** argv) {
-    lvt::broker::install_built_in_features();
     if (lvt::broker::acts_as_ctl(argv[0])) return lvt::broker::run_ctl(argc, argv);
     // These have command lines of their own.
     const std::string_view verb = argc > 1 ? argv[1] : "";
     if (verb == "ctl") return lvt::broker::run_ctl(argc - 1, argv + 1);
+    if (verb == "help") return print_help(argc, argv);
+    if (lvt::broker::find_verb(verb) != nullptr) {
+        fmt::print(stderr, "leveret: {0} is a command of ctl. Run: leveret ctl {0}\n", verb);
+        return lvt::broker::kExitUsage;
+    }
     // The command of `leveret test` must inherit the original limit.
     if (verb != "test") lvt::broker::raise_open_files_max();
     if (verb == "bench") return lvt::broker::run_bench(argc - 1, argv + 1);
@@ -86,6 +106,8 @@ int run(int argc, char** argv) {
     if (line.verb == lvt::broker::CommandLine::Verb::config) return print_config(line);
     if (line.verb == lvt::broker::CommandLine::Verb::doctor) return run_doctor(line);
     if (line.verb == lvt::broker::CommandLine::Verb::files) return print_files(line);
+    if (line.verb == lvt::broker::CommandLine::Verb::verify)
+        return lvt::broker::run_verify(line.verify, line.json);
     if (line.verb == lvt::broker::CommandLine::Verb::tables) {
         fmt::print("{}\n", lvt::broker::tables_as_json());
         return 0;
@@ -109,6 +131,7 @@ int run(int argc, char** argv) {
 int main(int argc, char** argv) {
     try {
         lvt::broker::HiddenArguments arguments(argc, argv);
+        lvt::broker::install_built_in_features();
         if (lvt::broker::acts_as_rabbitmq_server(argv[0])) {
             lvt::broker::RabbitmqServerArguments server(arguments.argc(), arguments.argv());
             return run(server.argc(), server.argv());

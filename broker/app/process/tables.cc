@@ -11,6 +11,8 @@
 #include <boost/json/serialize.hpp>
 #include <boost/json/value_from.hpp>
 
+#include <algorithm>
+
 namespace lvt::broker {
 namespace {
 
@@ -93,11 +95,20 @@ json::array route_table() {
 
 json::array verb_table() {
     json::array rows;
-    for (const CtlVerb& verb : verbs())
+    std::vector<CtlVerb> all(verbs().begin(), verbs().end());
+    std::ranges::stable_sort(all, {}, [](const CtlVerb& verb) { return verb.help.group; });
+    for (const CtlVerb& verb : all) {
+        json::object options;
+        for (const VerbOption& option : options_of(verb)) options[option.name] = option.help;
         rows.push_back(json::object{
             {"name", verb.name},
             {"usage", verb.usage},
-            {"columns", json::value_from(names_in(verb.action.columns))}});
+            {"columns", json::value_from(names_in(verb.action.columns))},
+            {"group", group_title(verb.help.group)},
+            {"summary", verb.help.summary},
+            {"options", std::move(options)},
+            {"example", verb.help.example}});
+    }
     return rows;
 }
 

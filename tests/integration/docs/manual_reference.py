@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The tables of docs/ that follow from the code.
+"""The tables of docs/ and of the man page that follow from the code.
 
 A page holds such a table between `<!-- generated: NAME -->`, `<!-- end -->`.
 `manual_reference.py --write` makes all of them anew. Of the table of routes it keeps the last
@@ -15,8 +15,9 @@ import metric_reference
 from leveret_broker import ROOT, tables
 
 DOCS = ROOT / "docs"
+MAN_PAGE = ROOT / "packaging/share/leveret.1"
 MARK = re.compile(
-    r"(<!-- generated: ([\w ]+) -->\n)(.*?)(<!-- end -->)", re.S)
+    r'((?:<!--|\.\\") generated: ([\w ]+?)(?: -->)?\n)(.*?)(<!-- end -->|\.\\" end)', re.S)
 WHO = {
     "open": "none; no login",
     "manager": "`management`",
@@ -61,6 +62,25 @@ def route_rows(old):
         yield f"| {' '.join(names)} | {rest} |"
 
 
+def verb_lines():
+    """Yields the man page's description of the commands of ctl."""
+    def roff(text):
+        return "\\&" + text.replace("\\", "\\e").replace("-", "\\-").replace("'", "\\(aq")
+
+    group = None
+    for verb in tables()["verbs"]:
+        if verb["group"] != group:
+            group = verb["group"]
+            yield f".SS {group}"
+        yield ".TP"
+        yield f"\\fB{verb['name']}\\fR {roff(verb['usage'])}".removesuffix(" \\&")
+        yield roff(verb["summary"] + ".")
+        for name, meaning in verb["options"].items():
+            yield from (".br", roff(f"--{name}: {meaning}."))
+        if verb["example"]:
+            yield from (".br", roff(f"Example: leveret ctl {verb['name']} {verb['example']}"))
+
+
 def variables():
     """Returns the environment variables that the configuration reads, besides discovery's."""
     texts = [file.read_text() for file in (ROOT / "broker/config").rglob("*.cc")]
@@ -74,6 +94,7 @@ def made_anew(text):
     meanings = key_reference.meanings()
     makers = {
         "routes": route_rows,
+        "verbs": lambda _: verb_lines(),
         "keys": lambda _: key_reference.key_lines(
             meanings["section"], key_reference.printed_defaults()),
         "keys without effect": lambda _: key_reference.idle_lines(meanings["reasons"]),
@@ -87,7 +108,7 @@ def made_anew(text):
 
 
 def pages():
-    return [page for page in sorted(DOCS.rglob("*.md"))
+    return [page for page in [*sorted(DOCS.rglob("*.md")), MAN_PAGE]
             if MARK.search(page.read_text())]
 
 

@@ -41,6 +41,10 @@ class DevRun(unittest.TestCase):
         with urllib.request.urlopen(address) as page:
             self.assertIn(b"<title>Leveret", page.read())
 
+    def test_prints_how_to_make_ctl_work(self):
+        line, = re.findall(r"^ +(export .*)", self.start("management.tcp=none"), re.M)
+        subprocess.run(["bash", "-ec", f"{line}; leveret ctl list_queues"], cwd="/", check=True)
+
     def test_the_web_page_can_be_turned_off(self):
         printed = self.start("management.tcp=none")
         self.assertIn("amqp-get", printed)

@@ -10,6 +10,7 @@ import unittest
 from pathlib import Path
 
 from certificates import Authority
+from cluster_nodes import PortHolder
 from leveret_broker import LEVERET, Broker, needs_own_broker
 
 
@@ -35,17 +36,36 @@ class DoctorTest(unittest.TestCase):
         self.assertIn(f"ok       data directory {self.data}: ", said)
         self.assertFalse(self.data.exists())
 
-    def test_files_that_would_stop_the_start(self):
+    def test_it_fails_exactly_if_the_start_does(self):
         authority = Authority(self.directory)
         (certificate, key), (_, other_key) = authority.issue("own"), authority.issue("other")
-        missing = self.directory / "missing"
-        for code, changed in ((0, {}), (1, {"ssl_options.certfile": missing}),
-                              (1, {"ssl_options.keyfile": other_key}),
-                              (1, {"load_definitions": missing})):
-            keys = {"listeners.ssl.default": "127.0.0.1:0", "ssl_options.certfile": certificate,
-                    "ssl_options.keyfile": key, **changed}
-            words = [word for name, value in keys.items() for word in ("--set", f"{name}={value}")]
-            self.assertEqual(code, self.findings(0, *words)[0], changed)
+        missing, homeless = self.directory / "missing", self.directory / "homeless.json"
+        homeless.write_text('{"queues": [{"name": "q", "vhost": "absent", "durable": true}]}')
+        port = PortHolder()
+        self.addCleanup(port.socket.close)
+        member = {"cluster.listener": "127.0.0.1:0", "cluster.secret": "secret"}
+        for starts, changed in (
+                (True, {}), (True, member),
+                (False, {"ssl_options.certfile": missing}),
+                (False, {"ssl_options.keyfile": other_key}),
+                (False, {"load_definitions": missing}),
+                (False, {"load_definitions": homeless}),
+                (False, {"log.file": self.directory}),
+                (False, {"cluster.listener": "127.0.0.1:0"}),
+                (False, {**member, "cluster_formation.peer_discovery_backend": "etcd"}),
+                (False, {"listeners.ssl.default": f"127.0.0.1:{port.number}",
+                         "prometheus.tcp.listener": f"127.0.0.1:{port.number}"})):
+            with self.subTest(changed):
+                keys = {"listeners.ssl.default": "127.0.0.1:0", "ssl_options.certfile": certificate,
+                        "ssl_options.keyfile": key, **changed}
+                settings = [f"{name}={value}" for name, value in keys.items()]
+                code, said = self.findings(0, *(word for one in settings for word in ("--set", one)))
+                self.assertEqual(0 if starts else 1, code, said)
+                self.assertFalse(self.data.exists())
+                broker = Broker(self.data, settings)
+                self.addCleanup(broker.log.close)
+                broker.start().stop() if starts else self.assertRaises(RuntimeError, broker.start)
+                shutil.rmtree(self.data, ignore_errors=True)
 
     def test_a_port_with_another_broker(self):
         other = Broker(settings=["server.version=3.6.6"]).start()

@@ -1,0 +1,75 @@
+"""`leveret verify` reports what a backup holds or that it is damaged, and does not change it."""
+
+import json
+import shutil
+import subprocess
+
+import leveret_broker
+from cluster_nodes import OperateCase, connect
+from file_faults import PERSISTENT, flip_bit, publish
+from leveret_broker import LEVERET, BrokerCase, needs_own_broker
+
+
+def verify(backup, scratch, *options):
+    return subprocess.run([LEVERET, "verify", backup, "--scratch", scratch, *options],
+                          capture_output=True, text=True)
+
+
+def counts(backup, scratch):
+    report = json.loads(verify(backup, scratch, "--formatter", "json").stdout)
+    return {(row["name"], row["type"]): row["messages"] for row in report["queues"]}
+
+
+def contents(directory):
+    return {path: path.read_bytes() for path in directory.rglob("*") if path.is_file()}
+
+
+@needs_own_broker
+class OneNode(BrokerCase):
+    durable = True
+    settings = ("journal.size=4MB",)
+
+    def test_counts_and_damage(self):
+        publish(self.broker, range(100))
+        publish(self.broker, range(3), "other")
+        backup, scratch = self.directory / "backup", self.directory / "scratch"
+        scratch.mkdir()
+        said = subprocess.run([LEVERET, "ctl", "--data-dir", self.broker.data_dir, "backup", backup],
+                              check=True, capture_output=True, text=True).stdout
+        self.assertRegex(said, r"Saved the definitions and 2 queue.* 103 message.* in [1-9][\d.]+ MB")
+        before = contents(backup)
+        self.assertEqual({("other", "classic"): 3, ("q", "classic"): 100}, counts(backup, scratch))
+        self.assertIn("The backup is intact.", verify(backup, scratch).stdout)
+        self.assertTrue(before == contents(backup))
+
+        for file in (path for path, data in before.items() if len(data) > 500_000):
+            for harm in (lambda path: flip_bit(path, 100_000), lambda path: path.unlink()):
+                copy = shutil.copytree(backup, self.directory / "copy")
+                harm(copy / file.relative_to(backup))
+                done = verify(copy, scratch)
+                self.assertEqual((1, ""), (done.returncode, done.stdout), file)
+                shutil.rmtree(copy)
+        self.assertIn("it is not a backup", verify(scratch, scratch).stderr)
+        self.assertEqual([], list(scratch.iterdir()))
+
+
+@needs_own_broker
+class Follower(OperateCase):
+    def test_its_backup_has_the_replicated_queues(self):
+        cluster = self.cluster(replicate="durable")
+        with connect(cluster.nodes[0]) as connection:
+            channel = connection.channel()
+            channel.confirm_delivery()
+            for kind in ("quorum", "stream"):
+                channel.queue_declare(kind, durable=True, arguments={"x-queue-type": kind})
+                follower, _ = self.others(cluster, self.queue_leader(cluster, kind))
+                for _ in range(5):
+                    channel.basic_publish("", kind, b"job", PERSISTENT)
+        backup = self.directory / "backup"
+        self.assertIn("and 2 queue(s), in", self.ctl(follower, "backup", str(backup)))
+        self.assertEqual({("quorum", "quorum"): 5, ("stream", "stream"): 5},
+                         counts(backup, self.directory))
+
+
+if __name__ == "__main__":
+    leveret_broker.main()
