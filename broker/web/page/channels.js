@@ -4,7 +4,7 @@ import {html} from './libraries.js';
 import {ask, usePolled} from './api.js';
 import {link, path} from './address.js';
 import {duration, number, rate} from './format.js';
-import {useList} from './lists.js';
+import {useList, useVhostInQuery} from './lists.js';
 import {Facts, Head, QueueName, Trouble, VhostTag} from './parts.js';
 
 /** @import {Polled} from './api.js' */
@@ -57,11 +57,11 @@ export const Consumes = ({consumers = []}) => consumers.length > 0 && html`
 
 /** @param {import('./main.js').ScreenProps} props */
 export function Channels({query}) {
-  const {rows, refusal, isFiltered, search, head, pages} =
-    useList('/channels', query, {columns: COLUMNS});
+  const {at, choice} = useVhostInQuery('channels', query);
+  const {rows, refusal, isFiltered, search, head, pages} = useList(at, query, {columns: COLUMNS});
   return html`
     <${Trouble} refusal=${refusal}/>
-    <section class="card"><header><h1>Channels</h1>${search('Find by address')}</header>
+    <section class="card"><header><h1>Channels</h1>${choice}${search('Find by address')}</header>
       <${ChannelTable} channels=${rows} head=${head}/>
       ${rows?.length === 0 && html`<p class="dim">
         ${isFiltered ? 'No channel has this address.' : 'There are no channels.'}</p>`}

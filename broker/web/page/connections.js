@@ -5,7 +5,7 @@ import {ask, may, usePolled} from './api.js';
 import {link, path} from './address.js';
 import {ChannelTable, Consumes} from './channels.js';
 import {bytes, duration, number} from './format.js';
-import {useList} from './lists.js';
+import {useList, useVhostInQuery} from './lists.js';
 import {MqttClient} from './mqtt.js';
 import {Facts, Trouble, VhostTag, act} from './parts.js';
 
@@ -50,12 +50,13 @@ const Row = ({connection}) => html`<tr>
 
 /** @param {import('./main.js').ScreenProps} props */
 export function Connections({query}) {
+  const {at, choice} = useVhostInQuery('connections', query);
   const {rows, refusal, isFiltered, search, head, pages} =
-    useList('/connections', query, {columns: COLUMNS, sort: 'user_provided_name'});
+    useList(at, query, {columns: COLUMNS, sort: 'user_provided_name'});
   return html`
     <${Trouble} refusal=${refusal}/>
     <section class="card">
-      <header><h1>Connections</h1>${search('Find by name or address')}</header>
+      <header><h1>Connections</h1>${choice}${search('Find by name or address')}</header>
       <table><thead><tr>
         ${head('Client', 'user_provided_name')}
         ${head('Address', 'peer_host', 'text wide')}

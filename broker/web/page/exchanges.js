@@ -4,7 +4,7 @@ import {html} from './libraries.js';
 import {ask, usePolled} from './api.js';
 import {link, path} from './address.js';
 import {rate} from './format.js';
-import {VhostField, useList, useVhosts} from './lists.js';
+import {VhostField, VhostInPath, useList, useVhosts} from './lists.js';
 import {JsonField, Trouble, VhostTag, act, useJsonForm} from './parts.js';
 
 /** @import {Polled} from './api.js' */
@@ -63,12 +63,14 @@ export function Exchanges({names: [vhost], query}) {
   return html`
     <${Trouble} refusal=${refusal}/>
     <section class="card">
-      <header><h1>Exchanges${vhost && ` in ${vhost}`}</h1>${search('Find by name')}</header>
+      <header><h1>Exchanges${vhost && ` in ${vhost}`}</h1>
+        <${VhostInPath} screen="exchanges" vhosts=${vhosts} chosen=${vhost}/>
+        ${search('Find by name')}</header>
       <table><thead><tr>
         ${head('Exchange', 'name')}${head('Type', 'type', 'text')}
         <th scope="col" class="text wide">Policy</th>
-        ${head('In at this node', 'message_stats.publish_in_details.rate')}
-        ${head('Out at this node', 'message_stats.publish_out_details.rate')}
+        ${head('In', 'message_stats.publish_in_details.rate')}
+        ${head('Out', 'message_stats.publish_out_details.rate')}
       </tr></thead><tbody>${rows?.map(one => html`
         <${Row} key=${path(one.vhost, one.name)} exchange=${one}/>`)}</tbody></table>
       ${pages}

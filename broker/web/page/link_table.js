@@ -31,7 +31,7 @@ function Row({link, isCutOff, onChange}) {
 
 /** @param {{links?: Link[], isCutOff: boolean, onChange: () => void}} props */
 export const LinkTable = ({links, ...props}) => (links?.length === 0
-  ? html`<p class="dim">There are none.</p>` : html`<table>
+  ? html`<p class="dim">There are none.</p>` : html`<table class="stacked">
     <thead><tr><th scope="col">Link</th><th scope="col" class="text wide">Route</th>
       <th scope="col" class="text">State</th><th scope="col">Rate</th>
       <th scope="col" class="wide">Forwarded</th><th scope="col" class="text">Last error</th>

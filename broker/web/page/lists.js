@@ -2,11 +2,12 @@
 
 import {html} from './libraries.js';
 import {ask, usePolled} from './api.js';
-import {change} from './address.js';
+import {change, link, path} from './address.js';
 import {number} from './format.js';
 import {Head, Pages, Search, optionsOf, orderBy} from './parts.js';
 
 /** @import {Polled} from './api.js' */
+/** @import {OnSelect} from './events.js' */
 /** @import * as Api from './rows.js' */
 
 const PAGE = 50;
@@ -58,3 +59,37 @@ export function useVhosts() {
 /** @param {{vhosts: string[], chosen?: string}} props */
 export const VhostField = ({vhosts, chosen}) => html`<label>Virtual host
   <select name="vhost" required>${optionsOf(vhosts, chosen)}</select></label>`;
+
+/**
+ * Narrows a list to one virtual host. It shows nothing if the user has only one.
+ * @param {{vhosts?: string[], chosen?: string, onChoose: (vhost: string) => void}} props
+ */
+const VhostChoice = ({vhosts = [], chosen = '', onChoose}) =>
+  (vhosts.length > 1 || chosen !== '') && html`<select aria-label="Virtual host" value=${chosen}
+      onChange=${(/** @type {OnSelect} */ event) => onChoose(event.currentTarget.value)}>
+    <option value="">All virtual hosts</option>
+    ${vhosts.map(name => html`<option key=${name} value=${name}>${name}</option>`)}</select>`;
+
+/**
+ * Is the choice for a screen whose address has the virtual host after its own name.
+ * @param {{screen: string, vhosts?: string[], chosen?: string}} props
+ */
+export const VhostInPath = ({screen, vhosts, chosen}) => html`<${VhostChoice} vhosts=${vhosts}
+  chosen=${chosen} onChoose=${(/** @type {string} */ vhost) => {
+    location.hash = vhost ? link(screen, vhost) : link(screen);
+  }}/>`;
+
+/**
+ * Returns the API's path of the connections or channels in the chosen virtual host, and the choice.
+ * @param {'connections' | 'channels'} list
+ * @param {URLSearchParams} query
+ */
+export function useVhostInQuery(list, query) {
+  const chosen = query.get('vhost') ?? '';
+  const vhosts = useVhosts();
+  return {
+    at: chosen ? path('vhosts', chosen, list) : path(list),
+    choice: html`<${VhostChoice} vhosts=${vhosts} chosen=${chosen}
+      onChoose=${(/** @type {string} */ vhost) => change({vhost, page: ''})}/>`,
+  };
+}

@@ -106,7 +106,7 @@ export function MessageActions({at, vhost, name, total, chosen, canGoBack, onDon
     if (to) await go({to});
   };
   const drop = async () => {
-    const text = 'They are deleted, and are not dead-lettered.';
+    const text = `They are deleted from ${name}, and are not dead-lettered.`;
     if (await confirmed({title: `Drop ${what}?`, text, action: 'Drop'})) await go({drop: true});
   };
   return html`<div class="bar" role="group" aria-label="Do something with messages">

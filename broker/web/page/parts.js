@@ -208,7 +208,7 @@ export function Search({label, value, onChange}) {
  * The object that a text of JSON stands for; null: it is none.
  * @param {string} text
  */
-function objectOf(text) {
+export function objectOf(text) {
   if (!text.trim()) return {};
   try {
     const value = parse(text);

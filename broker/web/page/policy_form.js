@@ -4,7 +4,7 @@ import {html, useState} from './libraries.js';
 import {ask, usePolled} from './api.js';
 import {link, path} from './address.js';
 import {counted, number} from './format.js';
-import {act, confirmed, useJsonForm} from './parts.js';
+import {act, confirmed, objectOf, useJsonForm} from './parts.js';
 
 /** @import {Polled} from './api.js' */
 /** @import {OnInput, OnSelect} from './events.js' */
@@ -26,24 +26,50 @@ export const KINDS = {
 };
 /** @typedef {keyof typeof KINDS} Kind */
 
-/** @param {{vhost: string, pattern: string, noun: 'queue' | 'exchange'}} props */
-function Preview({vhost, pattern, noun}) {
+/**
+ * Maps each type of queue that the policy does not apply to, to the reason.
+ * @param {string} scope
+ * @param {string} definition
+ * @param {Record<string, string[]>} typesOfKeys
+ */
+function skippingTypes(scope, definition, typesOfKeys) {
+  const keys = Object.keys(objectOf(definition) ?? {});
+  /** @type {Map<string, string>} */
+  const reasons = new Map();
+  for (const [at, type] of ['classic', 'quorum', 'stream'].entries()) {
+    const key = keys.find(one => Object.hasOwn(typesOfKeys, one) &&
+      !typesOfKeys[one].includes(type));
+    if (QUEUE_TYPES.includes(scope) && scope !== QUEUE_TYPES[at])
+      reasons.set(type, `it applies only to ${scope.replace('_', ' ')}`);
+    else if (key) reasons.set(type, `they do not support ${key}`);
+  }
+  return reasons;
+}
+
+/**
+ * @param {{vhost: string, pattern: string, noun: 'queue' | 'exchange',
+ *          skipping?: Map<string, string>}} props
+ */
+function Preview({vhost, pattern, noun, skipping = new Map()}) {
   // Lists ignore case unless they are told otherwise, and policies do not.
   const at = `/${noun}s${path(vhost)}?${new URLSearchParams({
     page: '1', page_size: String(SHOWN), use_regex: 'true', name: `(?-i)${pattern}`,
-    columns: 'name',
+    columns: 'name,type',
   })}`;
-  /** @type {Polled<Api.Page<Api.Named>>} */
+  /** @type {Polled<Api.Page<{name: string, type: string}>>} */
   const {value, refusal} = usePolled(signal => ask(at, {signal}), [at], 15);
   if (refusal) return html`<p class="trouble">${refusal.message.replace(/^name/, 'This')}</p>`;
   if (!value) return null;
   const more = value.filtered_count - value.items.length;
   return html`<div role="status">
     <p>It matches ${number(value.filtered_count)} of ${counted(value.total_count, noun)}.</p>
-    <ul class="names">${value.items.map(({name}) => html`<li key=${name}>
+    <ul class="names">${value.items.map(({name, type}) => html`<li key=${name}>
       <a href=${link(`${noun}s`, vhost, name || 'amq.default')}>
-        ${name || 'the default exchange'}</a></li>`)}
-      ${more > 0 && html`<li class="dim">and ${number(more)} more</li>`}</ul></div>`;
+        ${name || 'the default exchange'}</a>
+      ${skipping.has(type) && html`<span class="tag bad">skips the policy</span>`}</li>`)}
+      ${more > 0 && html`<li class="dim">and ${number(more)} more</li>`}</ul>
+    ${[...skipping].map(([type, reason]) => html`<p class="dim" key=${type}>
+      ${`Queues of the type ${type} skip the whole policy, because ${reason}.`}</p>`)}</div>`;
 }
 
 /**
@@ -66,6 +92,10 @@ export function PolicyForm({kinds, all, vhosts, draft, definition: firstDefiniti
   const [vhost, setVhost] = useState(draft.vhost ?? vhosts[0]);
   const [pattern, setPattern] = useState(draft.pattern ?? '');
   const [wantedScope, setScope] = useState(draft['apply-to'] ?? 'queues');
+  const [typed, setTyped] = useState(firstDefinition);
+  /** @type {Polled<{policy_keys?: Record<string, string[]>}>} */
+  const {value: overview} =
+    usePolled(signal => ask('/overview?columns=policy_keys', {signal}), [], 600);
   const {at, noun, scopes} = KINDS[kind];
   const isNew = draft.name === undefined;
   const scope = scopes.includes(wantedScope) ? wantedScope : scopes[0];
@@ -80,8 +110,10 @@ export function PolicyForm({kinds, all, vhosts, draft, definition: firstDefiniti
       .then(() => `The ${noun} ${name} is set.`));
     onSet();
   });
+  const skipping = skippingTypes(scope, typed, overview?.policy_keys ?? {});
   /** @param {'queue' | 'exchange'} of */
-  const preview = of => html`<${Preview} key=${of} vhost=${vhost} pattern=${pattern} noun=${of}/>`;
+  const preview = of => html`<${Preview} key=${of} vhost=${vhost} pattern=${pattern} noun=${of}
+    skipping=${of === 'queue' ? skipping : undefined}/>`;
   return html`<section class="card"><h2>${isNew ? 'Set a policy' : `Change this ${noun}`}</h2>
     <form onSubmit=${submit}><div class="row">
       ${kinds.length > 1 && html`<${Choice} label="Kind" name="kind" options=${kinds}
@@ -97,13 +129,12 @@ export function PolicyForm({kinds, all, vhosts, draft, definition: firstDefiniti
       <label>Priority <input name="priority" type="number"
         defaultValue=${String(draft.priority ?? 0)}/></label></div>
     <label>Definition, as JSON <input name="definition" required defaultValue=${firstDefinition}
+      onInput=${(/** @type {OnInput} */ event) => setTyped(event.currentTarget.value)}
       placeholder=${scope === 'exchanges' ? '{"alternate-exchange": "unrouted"}'
         : '{"max-length": 10000}'} aria-invalid=${isWrong}/></label>
     <p class="trouble" role="alert">${isWrong && 'The definition is not a JSON object.'}</p>
     ${pattern && html`
       ${scope !== 'exchanges' && preview('queue')}
-      ${QUEUE_TYPES.includes(scope) && html`<p class="dim">
-        The policy applies only to the ${scope.replace('_', ' ')} among them.</p>`}
       ${kind === 'regular' && ['exchanges', 'all'].includes(scope) && preview('exchange')}`}
     <button class="main">Set</button></form></section>`;
 }

@@ -7,7 +7,7 @@ import {WHY_DOWN} from './attention.js';
 import {Bindings} from './bindings.js';
 import {Chart, samplesOf} from './chart.js';
 import {EffectivePolicy} from './effective_policy.js';
-import {counted, duration} from './format.js';
+import {bytes, counted, duration} from './format.js';
 import {MqttClient, Retained, clientIdOf} from './mqtt.js';
 import {Entries, Facts, Trouble, act, confirmed, lack} from './parts.js';
 import {Publish} from './publish.js';
@@ -44,6 +44,7 @@ const factsOf = queue => ({
   [isReplicated(queue) ? 'Leader' : 'Node']: queue.state === 'down' ? '' : queue.node,
   'Replicas': isReplicated(queue) ? queue.members?.map(node =>
     (queue.online?.includes(node) ? node : `${node} (down)`)).join(', ') : '',
+  'Size of the bodies': queue.message_bytes === undefined ? '' : bytes(queue.message_bytes),
   'Delivery limit': queue.delivery_limit,
   'Waiting for a retry': queue.messages_delayed,
   'Declared by': queue.declared_by,

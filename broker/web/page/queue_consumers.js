@@ -3,7 +3,7 @@
 import {html} from './libraries.js';
 import {ask} from './api.js';
 import {link, path} from './address.js';
-import {bytes, duration, number} from './format.js';
+import {duration, number} from './format.js';
 import {Facts, act, confirmed, lack} from './parts.js';
 
 /** @import * as Api from './rows.js' */
@@ -56,7 +56,6 @@ export function Offsets({at, queue, refresh}) {
     'First offset': next > first ? number(first) : 'none: the stream is empty',
     'Last offset': next > first ? number(next - 1) : '',
     'Next offset': number(next),
-    'Size of the bodies': bytes(queue.message_bytes ?? 0),
   };
   return html`<section class="card"><h2>Offsets</h2><${Facts} facts=${facts}/>
     ${stored.length > 0 && html`<table>

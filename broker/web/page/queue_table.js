@@ -2,7 +2,7 @@
 
 import {html} from './libraries.js';
 import {path} from './address.js';
-import {UNKNOWN, duration, number, rate} from './format.js';
+import {UNKNOWN, bytes, duration, number, rate} from './format.js';
 import {Head, QueueName} from './parts.js';
 
 /** @import {OnInput} from './events.js' */
@@ -11,7 +11,7 @@ import {Head, QueueName} from './parts.js';
 /** What the rows show, for the `columns` of the HTTP API. */
 export const COLUMNS = [
   'name', 'vhost', 'type', 'state', 'paused', 'consumers', 'oldest_message_age',
-  'node', 'members', 'online', 'messages', 'messages_ready',
+  'node', 'members', 'online', 'messages', 'messages_ready', 'message_bytes',
   'messages_unacknowledged', 'messages_details.avg_rate', 'message_stats.publish_details.rate',
   'message_stats.ack_details.rate', 'message_stats.deliver_get_details.avg_rate',
 ].join();
@@ -61,7 +61,7 @@ function Replicas({queue}) {
  */
 function Row({queue, replicas, chosen, onChoose}) {
   const pace = clearsIn(queue);
-  const stats = queue.message_stats;
+  const {message_stats: stats, message_bytes: size} = queue;
   return html`<tr>
     ${onChoose && html`<td class="choose"><input type="checkbox" aria-label=${queue.name}
       checked=${chosen} onChange=${(/** @type {OnInput} */ event) =>
@@ -69,10 +69,11 @@ function Row({queue, replicas, chosen, onChoose}) {
     <th scope="row"><${QueueName} queue=${queue}/></th>
     <${Count} value=${queue.messages_ready}/>
     <${Count} value=${queue.messages_unacknowledged}/>
+    <td class="wide">${size === undefined ? UNKNOWN : bytes(size)}</td>
     <td class="wide">${rate(stats?.publish_details?.rate)}</td>
     <td class="wide">${rate(stats?.ack_details?.rate)}</td>
     <td class="wide">${queue.oldest_message_age != null && duration(queue.oldest_message_age)}</td>
-    <td class=${/\d/.test(pace) ? '' : 'dim'}>${pace}</td>
+    <td class="wide ${/\d/.test(pace) ? '' : 'dim'}">${pace}</td>
     <${Count} value=${queue.consumers} wide=${true}/>
     ${replicas && html`<${Replicas} queue=${queue}/>`}</tr>`;
 }
@@ -101,10 +102,11 @@ export function QueueTable({queues, rows, order, onOrder, chosen, onChoose}) {
       ${head('Queue', 'name')}
       ${head('Ready', 'messages_ready')}
       ${head('Unacked', 'messages_unacknowledged')}
+      ${head('Size', 'message_bytes', 'wide')}
       ${head('Published', 'message_stats.publish_details.rate', 'wide')}
       ${head('Acked', 'message_stats.ack_details.rate', 'wide')}
       ${head('Oldest', 'oldest_message_age', 'wide')}
-      ${head('Clears in')}
+      ${head('Clears in', undefined, 'wide')}
       ${head('Consumers', 'consumers', 'wide')}
       ${replicas && head('Leader', undefined, 'wide')}
       ${replicas && head('Replicas', undefined, 'wide')}

@@ -4,7 +4,7 @@ import {html, useState} from './libraries.js';
 import {Refusal, ask, usePolled} from './api.js';
 import {change, link, path} from './address.js';
 import {counted, number} from './format.js';
-import {VhostField, useVhosts} from './lists.js';
+import {VhostField, VhostInPath, useVhosts} from './lists.js';
 import {COLUMNS, QueueTable, RECENT, keyOf} from './queue_table.js';
 import {
   JsonField, Pages, Search, Trouble, act, confirmed, lack, orderBy, useJsonForm,
@@ -83,9 +83,10 @@ function Actions({chosen, onDone}) {
    */
   const start = async (action, text, below, done) => {
     const queues = [...chosen.values()];
-    const what = queues.length === 1 ? queues[0].name : counted(queues.length, 'queue');
     // A search or another page may hide some of the chosen queues.
-    const names = queues.length > 1 ? `${queues.map(one => one.name).join(', ')}. ` : '';
+    const all = queues.map(({name, vhost}) => (vhost === '/' ? name : `${name} in ${vhost}`));
+    const what = all.length === 1 ? all[0] : counted(all.length, 'queue');
+    const names = all.length > 1 ? `${all.join(', ')}. ` : '';
     if (!await confirmed({title: `${action} ${what}?`, text: names + text, action})) return;
     await act(() => deleteEach(queues, below, done));
     onDone();
@@ -138,6 +139,7 @@ export function Queues({names: [vhost], query}) {
     <${Trouble} refusal=${refusal}/>
     <section class="card">
       <header><h1>Queues${vhost && ` in ${vhost}`}</h1>
+        <${VhostInPath} screen="queues" vhosts=${vhosts} chosen=${vhost}/>
         <${Search} label="Find by name" value=${name}
           onChange=${(/** @type {string} */ text) => change({name: text, page: ''})}/>
         <span class="dim grow" role="status">${found}</span>

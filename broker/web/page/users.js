@@ -70,8 +70,8 @@ function NewUser({vhosts}) {
       <label>Password <input name="password" type="password" autocomplete="new-password"
         placeholder="none: certificates only"/></label>
       <label>May do everything in <select name="vhost">
-        ${optionsOf(vhosts)}
-        <option value="">no virtual host yet</option></select></label></div>
+        <option value="">no virtual host yet</option>
+        ${optionsOf(vhosts)}</select></label></div>
     <${TagFields} tags=${[]}/>
     <button class="main">Create</button></form></details>`;
 }

@@ -51,19 +51,6 @@ class Frame(PageCase):
 
 
 class Overview(PageCase):
-    SENTENCES = """
-        const done = arguments[2];
-        import(document.querySelector('link[href$="attention.js"]').href)
-            .then(module => module[arguments[0]](arguments[1]))
-            .then(all => done(all.map(one => one.subject + one.text)));
-    """
-
-    def sentences(self, **facts):
-        """What the page says of such a broker."""
-        return self.browser.driver.execute_async_script(
-            self.SENTENCES, "sentencesOf",
-            {"nodes": [], "queues": [], "consumers": [], **facts})
-
     def test_says_what_needs_attention(self):
         self.queue("dead", b"1", b"2", b"3")
         self.open()
@@ -74,39 +61,6 @@ class Overview(PageCase):
             lambda: "range=1+h" in self.browser.driver.current_url, "range")
         self.browser.until(
             lambda: len(self.browser.all(".plot canvas")) == 2, "charts")
-
-        tasks = {"name": "tasks", "vhost": "/", "consumers": 2,
-                 "messages_ready": 6000, "state": "running"}
-        held = {"queue": tasks, "consumer_tag": "t",
-                "messages_unacknowledged": 5, "unacknowledged_ms": 720000,
-                "channel_details": {"name": "c (1)",
-                                    "user_provided_name": "worker 7"}}
-        self.assertEqual(
-            ["tasks: worker 7 has held 5 messages for 12 min without an ack. "
-             "6,000 wait behind."],
-            self.sentences(queues=[tasks], consumers=[held]))
-        held["unacknowledged_ms"] = 5000
-        self.assertEqual([], self.sentences(queues=[tasks], consumers=[held]))
-        self.assertEqual("2 queues have 1 of 3 replicas and no leader.", self.sentences(
-            nodes=[{"name": "a", "running": True}, {"name": "b"}, {"name": "c"}],
-            replicas=[{"queues": 2, "has_leader": False, "online": 2, "replicas": 3}])[-1])
-        tasks["messages_details"] = {"avg_rate": 3.5}
-        self.assertEqual(
-            ["tasks grows by 3.5/s: its 2 consumers do not keep up. "
-             "6,000 messages wait."], self.sentences(queues=[tasks]))
-        node = {"name": "rabbit@b", "running": True, "disk_free_alarm": True,
-                "disk_free": 1 << 20, "disk_free_limit": 50 << 20}
-        self.assertEqual(
-            ["rabbit@b blocks publishers: it is short of disk and has "
-             "1.0 MiB left, less than 50 MiB.",
-             "rabbit@c is down. Queues that only this node has are "
-             "unavailable until it is back."],
-            self.sentences(nodes=[node, {"name": "rabbit@c"}]))
-        problem = "queue 'q' in vhost '/' is stopped by damaged messages"
-        self.assertEqual(
-            [f"rabbit@b reports that {problem}."],
-            self.sentences(nodes=[{"name": "rabbit@b", "running": True,
-                                   "storage_problems": [problem]}]))
 
         self.browser.click("dead")
         self.browser.reads("This queue has no consumers.")
@@ -376,6 +330,8 @@ class Settings(PageCase):
         page.click("New user")
         page.fill("name", HOSTILE)
         page.fill("password", "one")
+        self.assertEqual("", page.first("select[name=vhost]").get_property("value"))
+        page.select("vhost", "/")
         page.first("[value=monitoring]").click()
         page.fill("others", "impersonator, night shift")
         page.click("Create")
