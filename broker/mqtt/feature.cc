@@ -7,6 +7,8 @@
 #include "broker/mqtt/mqtt_config.h"
 #include "broker/node/application_options.h"
 
+#include <fmt/format.h>
+
 namespace lvt::broker {
 namespace {
 
@@ -65,6 +67,32 @@ const KeyRule kMqttKeyRules[] = {
 
 #undef TAKE
 
+Result<std::vector<Setting>> mqtt_defaults(const Config& config) {
+    if (config.protocol("mqtt").listeners.empty()) return std::vector<Setting>{};
+    const auto& m = config.of<MqttConfig>();
+    const auto row = [](std::string_view key, const auto& value) {
+        return Setting{fmt::format("mqtt.{}", key), fmt::to_string(value), "default"};
+    };
+    std::vector rows{
+        row("vhost", m.vhost),
+        row("exchange", m.exchange),
+        row("allow_anonymous", m.allows_anonymous),
+        row("ssl_cert_login", m.certificate_login),
+        row("disconnect_on_unauthorized", m.disconnects_unauthorized),
+        row("prefetch", m.prefetch),
+        row("mailbox_soft_limit", m.qos0_backlog_max),
+        row("topic_alias_maximum", m.topic_aliases_max),
+        row("max_packet_size_unauthenticated", m.connect_bytes_max),
+        row("max_packet_size_authenticated", m.packet_bytes_max),
+        row("durable_queue_type", m.uses_quorum_queues ? "quorum" : "classic"),
+        row("preserve_dots", m.preserves_dots),
+        row("sparkplug", m.sparkplug)};
+    // The key subscription_ttl sets this value too, and then it is no default.
+    if (m.session_expiry_max_s == MqttConfig().session_expiry_max_s)
+        rows.push_back(row("max_session_expiry_interval_seconds", m.session_expiry_max_s));
+    return rows;
+}
+
 constexpr BuiltInPlugin kMqttPlugins[] = {
     {"rabbitmq_mqtt", {}, true}, {"rabbitmq_web_mqtt", "rabbitmq_mqtt", true}};
 
@@ -100,7 +128,7 @@ constinit const Feature kMqttFeature {
     .name = "mqtt", .title = "MQTT", .option = "LEVERET_MQTT", .plugins = kMqttPlugins,
     .protocol = DefaultPorts{1883, 15675},
     .key_rules = [] { return std::span<const KeyRule>(kMqttKeyRules); }, .terms = kMqttTerms,
-    .verbs = [] { return std::span<const CtlVerb>(kMqttVerbs); },
+    .finish_config = mqtt_defaults, .verbs = [] { return std::span<const CtlVerb>(kMqttVerbs); },
 #if !defined(LEVERET_WITHOUT_MQTT) && !defined(LEVERET_WITHOUT_HTTP_API)
     .routes = [] { return std::vector{mqtt_endpoints()}; },
 #endif

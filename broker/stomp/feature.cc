@@ -6,6 +6,8 @@
 #include "broker/node/application_options.h"
 #include "broker/stomp/stomp_config.h"
 
+#include <fmt/format.h>
+
 namespace lvt::broker {
 namespace {
 
@@ -40,6 +42,22 @@ const KeyRule kStompKeyRules[] = {
 };
 
 #undef TAKE
+
+Result<std::vector<Setting>> stomp_defaults(const Config& config) {
+    if (config.protocol("stomp").listeners.empty()) return std::vector<Setting>{};
+    const auto& s = config.of<StompConfig>();
+    const auto row = [](std::string_view key, const auto& value) {
+        return Setting{fmt::format("stomp.{}", key), fmt::to_string(value), "default"};
+    };
+    return std::vector{
+        row("default_vhost", s.default_vhost),
+        row("default_topic_exchange", s.topic_exchange),
+        row("default_nack_requeue", s.nack_requeues),
+        row("max_frame_size", s.frame_bytes_max),
+        row("implicit_connect", s.connects_implicitly),
+        row("ssl_cert_login", s.certificate_login),
+        row("hide_server_info", s.hides_server)};
+}
 
 constexpr BuiltInPlugin kStompPlugins[] = {
     {"rabbitmq_stomp", {}, true}, {"rabbitmq_web_stomp", "rabbitmq_stomp", true}};
@@ -76,6 +94,7 @@ constinit const Feature kStompFeature{
     .protocol = DefaultPorts{61613, 15674},
     .key_rules = [] { return std::span<const KeyRule>(kStompKeyRules); },
     .terms = kStompTerms,
+    .finish_config = stomp_defaults,
     .verbs = [] { return std::span<const CtlVerb>(kStompVerbs); },
     .is_wanted =
         [](const ApplicationOptions& options) {

@@ -15,7 +15,7 @@ MEANINGS = Path(__file__).with_name("meanings.toml")
 # socket that these settings name.
 FEATURES = ["proxy_protocol=true", "listeners.ssl.1=0", "ssl_options.certfile=unread.pem",
             "cluster.secret=secret", "cluster.tls.mode=required",
-            "cluster.tls.cacertfile=unread.pem"]
+            "cluster.tls.cacertfile=unread.pem", "mqtt.enabled=true", "stomp.enabled=true"]
 
 
 class Mismatch(Exception):
