@@ -25,8 +25,9 @@ class ConfigReaders(unittest.TestCase):
         self.assertGreater(len(FIELD.findall(headers)), 100)
         readers = "".join(path.read_text() for path in BROKER.rglob("*")
                           if path.suffix in (".h", ".cc"))
-        # Only the methods of Config read this one.
-        self.assertEqual(["feature_settings"], unread_fields(headers, KEY_RULE.sub("", readers)))
+        # Only the methods of Config read these.
+        self.assertEqual(["binds_free_ports", "feature_settings"],
+                         unread_fields(headers, KEY_RULE.sub("", readers)))
 
     def test_a_field_that_is_only_written_is_found(self):
         header = "struct A {\n    int used = 1;\n    std::optional<int> idle;\n};\n"

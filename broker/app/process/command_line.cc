@@ -1,5 +1,7 @@
 #include "broker/app/process/command_line.h"
 
+#include "broker/config/feature.h"
+
 #include <CLI/CLI.hpp>
 #include <fmt/format.h>
 
@@ -15,6 +17,15 @@ namespace lvt::broker {
 namespace {
 
 constexpr int kUsageExitCode = 64;
+
+/// Names the protocols that this build speaks.
+std::string description() {
+    std::string text = "Leveret, a message broker: AMQP 0-9-1";
+    for (const Feature* const one : features())
+        if ((one->protocol || one->has_http_ports) && is_built(one->option))
+            text += fmt::format(", {}", one->title);
+    return text;
+}
 
 struct Options {
     std::string file;
@@ -121,7 +132,7 @@ std::optional<ConfigArguments> config_arguments(const Options& options) {
 }  // namespace
 
 std::variant<CommandLine, int> parse_command_line(int argc, const char* const* argv) {
-    CLI::App app{"Leveret, a message broker for AMQP 0-9-1, MQTT, STOMP and SQS", "leveret"};
+    CLI::App app{description(), "leveret"};
     app.set_version_flag("--version", "leveret " LEVERET_VERSION);
     app.require_subcommand(1);
     Options options;
