@@ -166,7 +166,8 @@ class Views(OperateCase):
     def check_consumers(self, node):
         listed = get(node, "/consumers")
         paged = get(node, "/consumers/%2F?page=1&sort=unacknowledged_ms")["items"]
-        nested = [one for kind in KINDS for one in get(node, f"/queues/%2F/{kind}")["consumer_details"]]
+        nested = [one for kind in KINDS
+                  for one in get(node, f"/queues/%2F/{kind}")["consumer_details"]]
         self.assertEqual(6, len(listed + paged + nested))
         for row in listed + paged + nested:
             self.assertEqual(f"worker {row['queue']['name']}",
@@ -200,7 +201,8 @@ class Views(OperateCase):
         declared = time.time()
         self.channel(self.nodes[0], "owner").queue_declare("idle")
         for node in self.nodes:
-            await_true(lambda: "idle_since" in get(node, "/queues")[0], lambda: get(node, "/queues"))
+            await_true(lambda: "idle_since" in get(node, "/queues")[0],
+                       lambda: get(node, "/queues"))
             for row in (get(node, "/queues")[0], get(node, "/queues/%2F/idle")):
                 since = datetime.datetime.fromisoformat(row["idle_since"]).timestamp()
                 self.assertGreater(since, declared - 1)

@@ -62,7 +62,8 @@ class ClusterMqtt(OperateCase):
         fleet = Fleet(self, self.ports[self.nodes[0]], self.ports[self.nodes[0]])
         fleet.burst()
         for victim, end in zip(self.nodes, (Node.stop, lambda node: node.broker.kill())):
-            for queue in ("amq.mqtt.retained", "amq.mqtt.sessions", "mqtt-subscription-receiverqos1"):
+            for queue in ("amq.mqtt.retained", "amq.mqtt.sessions",
+                          "mqtt-subscription-receiverqos1"):
                 self.queue_leader(self.members, queue)
             fleet.burst()
             port = self.ports[self.nodes[self.nodes.index(victim) + 1]]

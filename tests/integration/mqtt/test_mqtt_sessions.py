@@ -126,7 +126,8 @@ class ExactlyOnce(MqttCase):
 
     def test_a_reused_packet_id_and_a_copy_from_amqp_are_new_messages(self):
         channel = self.connect().channel()
-        channel.queue_declare("copies", arguments={"x-max-length": 9, "x-overflow": "reject-publish"})
+        channel.queue_declare("copies",
+                              arguments={"x-max-length": 9, "x-overflow": "reject-publish"})
         channel.queue_bind("copies", "amq.topic", "t")
         for present in (False, True):
             writer = self.send(present)
@@ -176,7 +177,8 @@ class Bindings(MqttCase):
         client.send(client.subscribe_bytes(filters))
         self.assertEqual(b"\0\1" * 300 + b"\x87", client.expect(wire.SUBACK).body[3:])
         bound = self.get("/exchanges/%2F/amq.topic/bindings/source")
-        self.assertEqual({f"own.{number}" for number in range(600)}, {one["routing_key"] for one in bound})
+        self.assertEqual({f"own.{number}" for number in range(600)},
+                         {one["routing_key"] for one in bound})
 
     def test_a_group_ends_when_its_last_persistent_member_unsubscribes(self):
         name = "mqtt-subscription-g/jobs-shared"

@@ -59,7 +59,8 @@ class DoctorTest(unittest.TestCase):
                 keys = {"listeners.ssl.default": "127.0.0.1:0", "ssl_options.certfile": certificate,
                         "ssl_options.keyfile": key, **changed}
                 settings = [f"{name}={value}" for name, value in keys.items()]
-                code, said = self.findings(0, *(word for one in settings for word in ("--set", one)))
+                code, said = self.findings(
+                    0, *(word for one in settings for word in ("--set", one)))
                 self.assertEqual(0 if starts else 1, code, said)
                 self.assertFalse(self.data.exists())
                 broker = Broker(self.data, settings)

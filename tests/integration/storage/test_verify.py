@@ -34,9 +34,11 @@ class OneNode(BrokerCase):
         publish(self.broker, range(3), "other")
         backup, scratch = self.directory / "backup", self.directory / "scratch"
         scratch.mkdir()
-        said = subprocess.run([LEVERET, "ctl", "--data-dir", self.broker.data_dir, "backup", backup],
-                              check=True, capture_output=True, text=True).stdout
-        self.assertRegex(said, r"Saved the definitions and 2 queue.* 103 message.* in [1-9][\d.]+ MB")
+        said = subprocess.run(
+            [LEVERET, "ctl", "--data-dir", self.broker.data_dir, "backup", backup],
+            check=True, capture_output=True, text=True).stdout
+        self.assertRegex(said,
+                         r"Saved the definitions and 2 queue.* 103 message.* in [1-9][\d.]+ MB")
         before = contents(backup)
         self.assertEqual({("other", "classic"): 3, ("q", "classic"): 100}, counts(backup, scratch))
         self.assertIn("The backup is intact.", verify(backup, scratch).stdout)

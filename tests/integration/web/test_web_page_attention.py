@@ -82,7 +82,8 @@ class Tools(PageCase):
 
     def test_the_preview_of_a_policy_marks_the_queues_that_skip_it(self):
         for kind in ("classic", "quorum"):
-            self.channel.queue_declare(f"jobs.{kind}", durable=True, arguments={"x-queue-type": kind})
+            self.channel.queue_declare(f"jobs.{kind}", durable=True,
+                                       arguments={"x-queue-type": kind})
         self.open("#/policies")
         page = self.browser
         page.fill("name", "limited")
