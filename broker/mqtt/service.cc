@@ -40,6 +40,10 @@ public:
         hooks.submit = std::bind_front(&CoreThread::submit_inner, &thread, lane);
         hooks.administer = std::bind_front(&CoreThread::administer, &thread);
         hooks.peers = [this] { return node_.cluster_status()->others; };
+        hooks.reaches_majority = [this] {
+            const auto status = node_.cluster_status();
+            return 2 * status->links.size() > status->others.size() + 1;
+        };
         hooks.arm = [this](Milliseconds time) {
             timer_.arm_at_latest(time, node_.clock.now().monotonic);
         };

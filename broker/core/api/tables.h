@@ -56,6 +56,8 @@ inline constexpr ShortView kTableFilterArgument = "x-table-filter";
 /// The value is the name of the queue whose entries a read of kSessionTable returns. Without it, the
 /// filter applies to the whole keys.
 inline constexpr ShortView kTableOwnerArgument = "x-table-owner";
+/// The read skips the entries that were written after this time, in milliseconds since 1970.
+inline constexpr ShortView kTableUntilArgument = "x-table-until";
 
 inline bool is_table_name(ByteView name) {
     return name == ByteView(kRetainedTable) || name == ByteView(kSessionTable);

@@ -48,7 +48,8 @@ Enqueued Enqueuer::enqueue(
             (screening.verdict == Screening::Verdict::no_memory && origin == Origin::publisher) ||
             (queue->refuses_when_full && queue != exempt && refusing_.refuses(*queue, *message))) {
             result.rejected_by.push_back(queue);
-            result.is_refused |= !mark.is_shared || !is_subscriber_queue(queue->entry);
+            result.is_refused |=
+                !mark.ignores_full_subscribers || !is_subscriber_queue(queue->entry);
         } else if (screening.key) {
             keys.emplace_back(queue, *screening.key);
         }

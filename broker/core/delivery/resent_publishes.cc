@@ -32,20 +32,20 @@ bool has_rejecting_queue(const Route& route) {
 
 }  // namespace
 
-void mark_publish(CoreContext& core, const Route& route, MessagePtr& message) {
+void mark_publish(CoreContext& core, const Route& route, bool is_mandatory, MessagePtr& message) {
     // A node of an earlier version would show the header to its clients.
     if (route.empty() || message->hides_bcc() || !core.topology.supports(FeatureLevel::v0_5))
         return;
-    const bool is_shared = route.size() > 1;
+    const bool ignores_full = route.size() > 1 || !is_mandatory;
     const amqp::TableView headers = header_view(*message);
     // A single node commits a message with its packet ID, so only a rejection causes a repeat there.
     const auto has_filter = [](const Queue* queue) { return queue->duplicates != nullptr; };
     const bool may_repeat =
         repeatable_id(headers) != 0 && (core.clustered() || headers.find(kRetainHeader) ||
                                         std::ranges::any_of(route.queues, has_filter));
-    if (!may_repeat && !(is_shared && has_rejecting_queue(route))) return;
+    if (!may_repeat && !(ignores_full && has_rejecting_queue(route))) return;
     amqp::Table marked = headers_as_seen(*message);
-    marked.add_bool(ShortView::asserted(kPublishMark), is_shared);
+    marked.add_bool(ShortView::asserted(kPublishMark), ignores_full);
     amqp::PropertiesBuilder properties{amqp::Properties(message->properties())};
     message = with_properties(core.pool, *message, properties.set_headers(marked).build());
     message.mutable_get()->hide_bcc();

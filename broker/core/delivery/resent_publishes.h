@@ -2,7 +2,8 @@
 //
 // - The queue of an MQTT subscriber remembers the identities of recent messages of QoS 2, and drops
 //   a repeat. An identity shares its message's commit, as any deduplication ID does.
-// - If that queue is full and the message has other queues too, the publish is not rejected.
+// - If that queue is full, the publish is rejected only if the message has no other queue and the
+//   client speaks MQTT 5. An earlier client would repeat it, with all that it has sent since.
 //
 // The queue may be at another node, so the publisher's node marks the message with a hidden header.
 // A client that consumes the message and publishes it again has no such mark.
@@ -14,12 +15,13 @@ namespace lvt::broker {
 
 struct PublishMark {
     std::optional<DeduplicationKey> identity;
-    /// The message is routed to several queues.
-    bool is_shared = false;
+    /// The full queue of a subscriber does not reject the publish.
+    bool ignores_full_subscribers = false;
 };
 
 /// Replaces the message of an MQTT client by a marked copy, if one of the rules can concern it.
-void mark_publish(CoreContext& core, const Route& route, MessagePtr& message);
+/// Only the clients that get reason codes publish with `is_mandatory`.
+void mark_publish(CoreContext& core, const Route& route, bool is_mandatory, MessagePtr& message);
 /// Returns an empty mark for any other message.
 PublishMark mark_of(const Message& message);
 

@@ -202,6 +202,11 @@ ByteView text_argument(const Consumer& consumer, ByteView name) {
     return value ? value->string().value_or("") : "";
 }
 
+std::uint64_t read_until_ms(const Consumer& consumer) {
+    const auto value = consumer.arguments.find(kTableUntilArgument);
+    return value ? static_cast<std::uint64_t>(value->integer().value_or(0)) : UINT64_MAX;
+}
+
 /// Continues the consumer's read as far as its credit and the turn allow.
 void continue_read(CoreContext& core, Queue& queue, Consumer& consumer) {
     KeyTable::Read& read = queue.table->reads[consumer.id];
@@ -213,6 +218,7 @@ void continue_read(CoreContext& core, Queue& queue, Consumer& consumer) {
     }
     const std::size_t key_from = prefix.size();
     const ByteView filter = text_argument(consumer, kTableFilterArgument);
+    const std::uint64_t until_ms = read_until_ms(consumer);
     prefix += literal_prefix(filter);
     const bool is_exact = prefix.size() - key_from == filter.size();
     const KeyTable::Index& index = queue.table->index();
@@ -228,7 +234,7 @@ void continue_read(CoreContext& core, Queue& queue, Consumer& consumer) {
         const ByteView key = at->first.substr(key_from);
         ++at;
         if (key_matches(filter, key)) {
-            if (!is_dead_entry(core, queue, entry))
+            if (entry.published_at_ms <= until_ms && !is_dead_entry(core, queue, entry))
                 send_entry(core, consumer, message_of(core.pool, queue, entry, key_from));
         } else if (const std::optional<Bytes> next = next_candidate(filter, key)) {
             at =

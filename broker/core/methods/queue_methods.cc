@@ -57,7 +57,7 @@ Done check_deprecated(
 amqp::QueueDeclareOk declare_ok(const Queue& queue) {
     return {
         queue.entry.name,
-        static_cast<std::uint32_t>(queue.order.ready()),
+        static_cast<std::uint32_t>(listed_ready(queue)),
         static_cast<std::uint32_t>(queue.consumers.size())};
 }
 
@@ -82,7 +82,12 @@ bool wait_for_consumers(
 /// Returns precondition_failed if the virtual host has reached its limit of queues.
 Done check_queue_limit(const Topology& topology, const VirtualHost& vhost, ByteView name) {
     const auto limit = find_limit(topology.definitions(vhost.name()).limits, "max-queues");
-    if (!limit || vhost.queues().size() < *limit) return {};
+    if (!limit) return {};
+    // The broker creates the tables for itself.
+    std::size_t count = vhost.queues().size();
+    for (const ShortView table : {kRetainedTable, kSessionTable})
+        count -= vhost.find_queue(table) ? 1 : 0;
+    if (count < *limit) return {};
     return AmqpError{
         ReplyCode::precondition_failed,
         fmt::format(

@@ -66,11 +66,11 @@ ForwardedPublishes::Published ForwardedPublishes::publish(
     if (!shards_.is_news(item.shard, from, item.mark, core_.commits.messages_added()) &&
         !writes_table(core_.topology, item)) {
         // The log does not record whether a full queue rejected the original.
-        const bool is_shared = mark_of(*item.message).is_shared;
+        const bool ignores_full = mark_of(*item.message).ignores_full_subscribers;
         const auto may_have_refused = [&](storage::QueueUid uid) {
             const Queue* const queue = core_.topology.find_queue(uid);
             if (!queue) return false;
-            if (is_shared && is_subscriber_queue(queue->entry)) return false;
+            if (ignores_full && is_subscriber_queue(queue->entry)) return false;
             if (queue->refuses_when_full && may_have_been_full(*queue)) return true;
             // An ID that the queue does not know may have found no memory.
             return queue->duplicates && may_lack_memory(core_, *queue, *item.message);

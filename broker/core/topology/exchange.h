@@ -75,6 +75,8 @@ public:
     bool matches_integers_with_floats = true;
     /// Made by the broker itself, cannot be deleted.
     bool predeclared = false;
+    /// Topology::epoch() at its creation. It tells this exchange from an earlier one of its name.
+    std::uint64_t created_in = 0;
     amqp::Table arguments;
     /// The merged definition of its policy and operator policy; empty: none.
     amqp::Table policy;

@@ -119,6 +119,7 @@ Result<void> Topology::apply_one(const PutExchange& command) {
     const auto type = routing_type(command.type, command.arguments);
     if (!vhost || !type || vhost->find_exchange(command.name)) return {};
     auto exchange = std::make_unique<Exchange>(command.name, *type);
+    exchange->created_in = epoch_;
     exchange->durable = command.durable;
     exchange->auto_delete = command.auto_delete;
     exchange->internal = command.internal;

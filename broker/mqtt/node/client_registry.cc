@@ -13,6 +13,9 @@ enum class RegistryMessage : std::uint8_t {
     /// The sender has seen the receiver's claim of this key, so its own is the later one.
     later_claim = 2,
     answer = 3,
+    probe = 4,
+    is_absent = 5,
+    is_connected = 6,
 };
 
 Bytes registry_message(RegistryMessage kind, std::uint64_t number, ByteView key = {}) {
@@ -37,6 +40,12 @@ void ClientRegistry::claim(
     advance(key);
 }
 
+void ClientRegistry::stop_waiting(const Bytes& key, const ClientAddress& client) {
+    const auto entry = entries_.find(key);
+    if (entry == entries_.end()) return;
+    for (Claim& claim : entry->second.claims) claim.has_stopped_waiting |= claim.client == client;
+}
+
 void ClientRegistry::release(const Bytes& key, const ClientAddress& client) {
     std::vector<Claim>& claims = entries_[key].claims;
     if (const auto found = std::ranges::find(claims, client, &Claim::client);
@@ -47,9 +56,29 @@ void ClientRegistry::release(const Bytes& key, const ClientAddress& client) {
     advance(key);
 }
 
+void ClientRegistry::probe(
+    const Bytes& key, std::vector<cluster::NodeId> peers, std::function<void(bool)> done) {
+    if (peers.empty()) return done(false);
+    ++last_number_;
+    for (const cluster::NodeId peer : peers)
+        hooks_.relay(peer, registry_message(RegistryMessage::probe, last_number_, key));
+    probes_[last_number_] = {std::move(peers), std::move(done)};
+}
+
+void ClientRegistry::on_probe_answer(
+    std::uint64_t number, cluster::NodeId peer, bool is_connected) {
+    const auto found = probes_.find(number);
+    if (found == probes_.end()) return;
+    std::erase(found->second.awaited, peer);
+    if (is_connected || found->second.awaited.empty())
+        probes_.extract(found).mapped().done(is_connected);
+}
+
 void ClientRegistry::on_relayed(const Relayed& relayed, cluster::NodeId self) {
     if (relayed.kind != Relayed::Kind::message) {
         for (const auto& [number, key] : std::map(asking_)) on_answer(number, relayed.peer);
+        for (const auto& [number, probe] : std::map(probes_))
+            on_probe_answer(number, relayed.peer, false);
         return;
     }
     ByteReader in(relayed.bytes);
@@ -58,21 +87,39 @@ void ClientRegistry::on_relayed(const Relayed& relayed, cluster::NodeId self) {
     const std::uint64_t number = in.u64();
     if (!in.ok()) return;
     if (kind == RegistryMessage::answer) return on_answer(number, relayed.peer);
+    if (kind == RegistryMessage::is_absent || kind == RegistryMessage::is_connected)
+        return on_probe_answer(number, relayed.peer, kind == RegistryMessage::is_connected);
+    if (kind == RegistryMessage::probe) {
+        const auto answer = is_claimed(Bytes(in.rest())) ? RegistryMessage::is_connected
+                                                         : RegistryMessage::is_absent;
+        return hooks_.relay(relayed.peer, registry_message(answer, number));
+    }
     if (kind != RegistryMessage::claim && kind != RegistryMessage::later_claim) return;
-    const bool yields_conflict = kind == RegistryMessage::claim && relayed.peer < self;
-    on_peer_claim(Bytes(in.rest()), {relayed.peer, number, last_number_}, yields_conflict);
+    on_peer_claim(
+        Bytes(in.rest()),
+        {relayed.peer, number, last_number_},
+        kind == RegistryMessage::later_claim,
+        relayed.peer < self);
 }
 
-void ClientRegistry::on_peer_claim(const Bytes& key, const Debt& debt, bool yields_conflict) {
+void ClientRegistry::on_peer_claim(
+    const Bytes& key, const Debt& debt, bool is_later, bool is_lower) {
     if (hooks_.on_peer_claim) hooks_.on_peer_claim(key);
     Entry& entry = entries_[key];
     // Two claims have crossed if the peer made its own before it saw this node's. The node with the
     // higher ID wins, and the other one evicts its client.
     const bool have_crossed =
         !entry.claims.empty() && std::ranges::count(entry.claims.back().awaited, debt.peer) > 0;
-    if (!have_crossed || !yields_conflict) evict_last(entry);
+    const bool stays =
+        have_crossed && !is_later && (is_lower || entry.claims.back().has_stopped_waiting);
+    if (!stays) evict_last(entry);
+    // The peer would otherwise keep its client too.
+    if (stays && !is_lower)
+        hooks_.relay(
+            debt.peer,
+            registry_message(RegistryMessage::later_claim, entry.claims.back().number, key));
     entry.debts.push_back(debt);
-    if (have_crossed && yields_conflict) entry.debts.back().after = entry.claims.back().number - 1;
+    if (stays) entry.debts.back().after = entry.claims.back().number - 1;
     advance(key);
 }
 

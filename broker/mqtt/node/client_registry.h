@@ -31,7 +31,15 @@ public:
     /// `key` names the virtual host and the client ID. Every claim must be released.
     void claim(
         const Bytes& key, const ClientAddress& client, const std::vector<cluster::NodeId>& peers);
+    /// The client goes on without the missing answers. It then wins against a claim that one of those
+    /// nodes has made meanwhile, because that node's client has probably given up and come here.
+    void stop_waiting(const Bytes& key, const ClientAddress& client);
     void release(const Bytes& key, const ClientAddress& client);
+    /// Asks the peers whether one of them has a connection with the key, and disturbs none. `done`
+    /// may be called at once or never, and must not call the registry.
+    void probe(
+        const Bytes& key, std::vector<cluster::NodeId> peers,
+        std::function<void(bool is_connected)> done);
     void on_relayed(const Relayed& relayed, cluster::NodeId self);
 
     /// Returns true if a connection of this node has the key, or waits for it.
@@ -50,6 +58,7 @@ private:
         /// These nodes have not answered yet.
         std::vector<cluster::NodeId> awaited;
         bool is_admitted = false;
+        bool has_stopped_waiting = false;
         bool is_evicted = false;
     };
     /// A peer's claim, which is answered when the local claims up to `after` are released.
@@ -58,14 +67,19 @@ private:
         std::uint64_t number = 0;
         std::uint64_t after = 0;
     };
+    struct Probe {
+        std::vector<cluster::NodeId> awaited;
+        std::function<void(bool)> done;
+    };
     struct Entry {
         /// The oldest comes first, and all but the last are evicted.
         std::vector<Claim> claims;
         std::vector<Debt> debts;
     };
 
-    void on_peer_claim(const Bytes& key, const Debt& debt, bool yields_conflict);
+    void on_peer_claim(const Bytes& key, const Debt& debt, bool is_later, bool is_lower);
     void on_answer(std::uint64_t number, cluster::NodeId peer);
+    void on_probe_answer(std::uint64_t number, cluster::NodeId peer, bool is_connected);
     void evict_last(Entry& entry) const;
     /// Admits and answers what has become possible, and erases an empty entry.
     void advance(const Bytes& key);
@@ -74,6 +88,7 @@ private:
     std::map<Bytes, Entry> entries_;
     /// This has the key of each claim that waits for a peer.
     std::map<std::uint64_t, Bytes> asking_;
+    std::map<std::uint64_t, Probe> probes_;
     std::uint64_t last_number_ = 0;
 };
 

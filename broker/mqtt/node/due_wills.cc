@@ -14,6 +14,8 @@ namespace {
 constexpr Milliseconds kWillGrace{2'000};
 /// A claim is followed by its record within this time.
 constexpr Milliseconds kClaimGrace{5'000};
+/// A will waits this long for a node that does not say whether it has the client.
+constexpr Milliseconds kProbeTimeout{1'000};
 /// A test can advance the message clock at any time.
 constexpr Milliseconds kWaitingWillCheck{250};
 
@@ -92,9 +94,28 @@ bool DueWills::publish_if_due(const Bytes& key, Waiting& waiting) {
     if (waiting.is_published || registry_.is_claimed(key)) return true;
     const std::optional<StoredWill> will = StoredWill::decode(entry->body());
     if (!will || (will->due_ms == 0 && !own_.is_orphan(*will))) return false;
+    if (parts_.is_clustered() && !std::exchange(waiting.has_asked_peers, true)) {
+        ask_peers(key, *will, waiting);
+        return true;
+    }
     waiting.is_published = true;
-    publish(key, *will, waiting.epoch);
+    waiting.has_moved ? own_.update(name, waiting.epoch, {}) : publish(key, *will, waiting.epoch);
     return true;
+}
+
+void DueWills::ask_peers(const Bytes& key, const StoredWill& will, Waiting& waiting) {
+    // The will's own node may still have the connection that has left it.
+    std::vector<cluster::NodeId> peers = peers_();
+    std::erase(peers, cluster::NodeId(will.node));
+    waiting.not_before = parts_.now.monotonic + kProbeTimeout;
+    registry_.probe(key, std::move(peers), [this, key, epoch = waiting.epoch](bool is_connected) {
+        const auto found = waiting_.find(key);
+        if (found == waiting_.end() || found->second.epoch != epoch) return;
+        found->second.has_moved = is_connected;
+        // A claim may have postponed the will meanwhile.
+        if (found->second.not_before <= parts_.now.monotonic + kProbeTimeout)
+            found->second.not_before = parts_.now.monotonic;
+    });
 }
 
 void DueWills::publish(const Bytes& key, const StoredWill& will, std::uint64_t epoch) {

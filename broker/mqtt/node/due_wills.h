@@ -13,8 +13,10 @@ public:
     /// of the client comes after it.
     static constexpr LaneIndex kLane = UINT16_MAX;
 
-    DueWills(ServiceParts& parts, OwnWills& own, ClientRegistry& registry)
-        : parts_(parts), own_(own), registry_(registry) {}
+    using Peers = std::function<std::vector<cluster::NodeId>()>;
+
+    DueWills(ServiceParts& parts, OwnWills& own, ClientRegistry& registry, Peers peers)
+        : parts_(parts), own_(own), registry_(registry), peers_(std::move(peers)) {}
 
     void on_tick();
     /// Returns a monotonic time, or nothing if only a new record can cause work.
@@ -37,17 +39,22 @@ private:
         std::uint64_t due_ms = 0;
         /// This is a monotonic time.
         Milliseconds not_before{0};
+        bool has_asked_peers = false;
+        /// The client is connected at another node, whose write to the table has failed.
+        bool has_moved = false;
         bool is_published = false;
     };
 
     void look_at(const Bytes& vhost, const Queue& queue);
     /// Returns false if the record is gone, or has nothing more to wait for.
     bool publish_if_due(const Bytes& key, Waiting& waiting);
+    void ask_peers(const Bytes& key, const StoredWill& will, Waiting& waiting);
     void publish(const Bytes& key, const StoredWill& will, std::uint64_t epoch);
 
     ServiceParts& parts_;
     OwnWills& own_;
     ClientRegistry& registry_;
+    const Peers peers_;
     std::map<Bytes, Table> tables_;
     /// The key is that of a ClientName.
     std::map<Bytes, Waiting> waiting_;

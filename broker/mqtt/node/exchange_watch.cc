@@ -21,14 +21,15 @@ Bytes queue_of_subscription(const Bytes& own, ByteView filter, std::uint8_t qos)
 bool ExchangeWatch::look() {
     // Nobody can delete a built-in exchange.
     if (parts_.config.exchange.starts_with("amq.")) return false;
-    std::set<Bytes> missing;
+    std::map<Bytes, std::uint64_t> seen;
     for (const auto& [name, vhost] : parts_.topology().vhosts()) {
-        if (!vhost->find_exchange(parts_.config.exchange))
-            missing.insert(name);
-        else if (missing_.contains(name))
+        const Exchange* const exchange = vhost->find_exchange(parts_.config.exchange);
+        const std::uint64_t created_in = seen[name] = exchange ? exchange->created_in : 0;
+        const auto before = seen_.find(name);
+        if (exchange && before != seen_.end() && before->second != created_in)
             recreated_.insert(name);
     }
-    missing_ = std::move(missing);
+    seen_ = std::move(seen);
     return !recreated_.empty();
 }
 

@@ -6,6 +6,7 @@
 #include "broker/mqtt/node/client_registry.h"
 #include "broker/mqtt/node/service_parts.h"
 
+#include <map>
 #include <set>
 
 namespace lvt::broker::mqtt {
@@ -26,8 +27,8 @@ private:
 
     ServiceParts& parts_;
     const ClientRegistry& registry_;
-    /// These virtual hosts lack the exchange.
-    std::set<Bytes> missing_;
+    /// Each virtual host has the Exchange::created_in of its exchange here, or 0 if it lacks that.
+    std::map<Bytes, std::uint64_t> seen_;
     std::set<Bytes> recreated_;
     /// The tables of these are not ready yet.
     std::set<Bytes> unrestored_;

@@ -61,6 +61,10 @@ void NodeHost::claim(Bytes key, ClientAddress client, bool is_generated) {
     });
 }
 
+void NodeHost::stop_waiting(Bytes key, ClientAddress client) {
+    run([this, key = std::move(key), client] { registry_.stop_waiting(key, client); });
+}
+
 void NodeHost::release(Bytes key, ClientAddress client, std::optional<StoredWill> waiting) {
     run([this, key = std::move(key), client, waiting = std::move(waiting)] {
         own_wills_.finish(client, waiting);
@@ -146,6 +150,9 @@ void NodeHost::tick() {
     const Milliseconds now = parts_.now.monotonic;
     if (now - kPauseMin > last_tick_.load()) resumed_at_ = now;
     last_tick_ = now;
+    // Below this level, no will is stored.
+    is_cut_off_ = is_clustered_ && core_.topology().supports(FeatureLevel::v0_5) &&
+                  !hooks_.reaches_majority();
     parts_.tables.close_idle_sessions();
     own_wills_.on_tick();
     due_wills_.on_tick();

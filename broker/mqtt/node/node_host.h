@@ -23,6 +23,7 @@ public:
         std::function<std::vector<cluster::NodeId>()> peers;
         /// Asks for on_timer() at this monotonic time or earlier.
         std::function<void(Milliseconds)> arm;
+        std::function<bool()> reaches_majority = [] { return true; };
     };
 
     /// The core must have recovered. The host's sessions take their lane's slots from `first_slot` on.
@@ -34,10 +35,12 @@ public:
     void claim(Bytes key, ClientAddress client, bool is_generated) override;
     void release(Bytes key, ClientAddress client, std::optional<StoredWill> waiting) override;
     void store_will(Bytes key, ClientAddress client, StoredWill will) override;
+    void stop_waiting(Bytes key, ClientAddress client) override;
     void cancel_will(Bytes key) override;
     void check_will(ClientAddress client) override;
     void check_group(Bytes key, ClientAddress client, Bytes filter) override;
     bool has_paused(Milliseconds since, Milliseconds now) const override;
+    bool is_cut_off() const override { return is_cut_off_; }
     std::optional<Bytes> mapped_vhost(ByteView parameter, ByteView name) const override;
     bool is_clustered() const override { return is_clustered_; }
 
@@ -71,12 +74,13 @@ private:
     const bool is_clustered_ = parts_.is_clustered();
     ClientRegistry registry_;
     OwnWills own_wills_{parts_};
-    DueWills due_wills_{parts_, own_wills_, registry_};
+    DueWills due_wills_{parts_, own_wills_, registry_, hooks_.peers};
     ExchangeWatch exchange_watch_{parts_, registry_};
     std::optional<Milliseconds> next_tick_;
     /// These are the monotonic times of the last tick, and of the first tick after the last pause.
     std::atomic<Milliseconds> last_tick_{Milliseconds::max()};
     std::atomic<Milliseconds> resumed_at_{Milliseconds::min()};
+    std::atomic<bool> is_cut_off_{false};
     /// It guards Mapping::vhosts.
     mutable std::mutex mutex_;
     Mapping by_port_;

@@ -43,6 +43,8 @@ public:
     virtual void release(Bytes key, ClientAddress client, std::optional<StoredWill> waiting) = 0;
     /// Replaces the will of an earlier connection. The answer is `will_stored` or `will_not_stored`.
     virtual void store_will(Bytes key, ClientAddress client, StoredWill will) = 0;
+    /// The connection goes on although some nodes may not have answered its claim.
+    virtual void stop_waiting(Bytes key, ClientAddress client) = 0;
     /// Erases the will of an earlier connection, if there is one.
     virtual void cancel_will(Bytes key) = 0;
     /// The answer is `will_confirmed` or `will_in_doubt`.
@@ -52,6 +54,8 @@ public:
     /// Returns true if the process has stood still for so long that other nodes may have admitted
     /// a client without its answer. Both times are monotonic.
     virtual bool has_paused(Milliseconds since, Milliseconds now) const = 0;
+    /// Returns true if the node lacks a majority, which will publish the stored wills of its clients.
+    virtual bool is_cut_off() const { return false; }
     /// Looks a name up in a global parameter that maps names to virtual hosts.
     virtual std::optional<Bytes> mapped_vhost(ByteView parameter, ByteView name) const = 0;
     virtual bool is_clustered() const = 0;

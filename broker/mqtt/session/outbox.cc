@@ -39,7 +39,9 @@ void Outbox::set_limits(const Properties& properties) {
 }
 
 void Outbox::restore(const StoredSession& stored) {
-    has_stored_reads_ = !stored.reads.empty();
+    // After a crash, an entry that had stayed would repeat what this connection has completed.
+    if (!stored.reads.empty())
+        context_.link.store(context_.entry(StoredSession::kReadsKey, {}), nullptr);
     for (const StoredRead& read : stored.reads)
         if (subscriptions_.find(read.filter)) retained_.add(read);
     if (stored.outgoing.empty()) return;
@@ -151,7 +153,8 @@ bool Outbox::handle(const Deliver& delivery) {
     if (!is_repeated && delivery.slot == kQos1Slot && flights_.has_earlier()) {
         // Exactly-once delivery must not depend on a flag that a failover can lose.
         is_repeated = traits.unique_id != 0 && flights_.has_earlier_of(traits.unique_id);
-        if (!is_repeated) release_earlier();
+        // An earlier delivery may also be a retained message that is yet to be read.
+        if (!is_repeated && !retained_.is_reading()) release_earlier();
     }
     const std::uint64_t size = head.packet_size(context_.version);
     const bool is_sent =
@@ -331,7 +334,7 @@ std::vector<SlotProgress> Outbox::close() {
             StoredSession::kUnacknowledgedKey,
             flights_.unacknowledged(),
             has_stored_unacknowledged_);
-        store(StoredSession::kReadsKey, retained_.incomplete(), has_stored_reads_);
+        store(StoredSession::kReadsKey, retained_.incomplete(), false);
         // After a failure, the next connection completes these deliveries again.
         if (context_.failure->reason == Reason::success)
             for (const PacketId id : completed_) erase_entry(id);

@@ -94,7 +94,6 @@ private:
     bool is_stalled_ = false;
     bool has_prefetch_ = false;
     bool has_stored_unacknowledged_ = false;
-    bool has_stored_reads_ = false;
 };
 
 }  // namespace lvt::broker::mqtt

@@ -12,13 +12,16 @@ constexpr ByteView kTableConsumerTag = "mqtt-table";
 constexpr std::size_t kRepeatedReadsMax = 1024;
 constexpr std::size_t kUpdateBytesMax = std::size_t{256} * 1024;
 
-}  // namespace
-
-void begin_table_read(Context& context, ByteView table, ByteView pattern, ByteView owner) {
-    auto method = read_table(table, kTableConsumerTag, pattern, owner);
+void submit_table_read(Context& context, std::unique_ptr<amqp::BasicConsume> method) {
     context.link.submit(
         kConsumeChannel,
         Consume{context.core.id(), kConsumeChannel, kTableSlot, std::move(method)});
+}
+
+}  // namespace
+
+void begin_table_read(Context& context, ByteView table, ByteView pattern, ByteView owner) {
+    submit_table_read(context, read_table(table, kTableConsumerTag, pattern, owner));
 }
 
 void end_table_read(Context& context, std::function<void()> done) {
@@ -40,8 +43,13 @@ void RetainedReads::add(StoredRead read) {
 }
 
 void RetainedReads::begin() {
-    const auto key = ShortText::key_of(reads_->filters.front().filter, context_.config);
-    begin_table_read(context_, kRetainedTable, key->view());
+    const StoredRead& read = reads_->filters.front();
+    const auto key = ShortText::key_of(read.filter, context_.config);
+    auto method = read_table(kRetainedTable, kTableConsumerTag, key->view());
+    if (read.is_resumed)
+        method->arguments.add_long(
+            kTableUntilArgument, static_cast<std::int64_t>(read.subscribed_at_ms));
+    submit_table_read(context_, std::move(method));
 }
 
 const MessagePtr& RetainedReads::value_of(const MessagePtr& entry) {
@@ -78,10 +86,11 @@ void RetainedReads::on_acknowledged(PacketId id) {
 }
 
 std::vector<StoredRead> RetainedReads::incomplete() const {
-    std::map<Bytes, Bytes> from_keys;
-    const auto include = [&from_keys](const StoredRead& read) {
-        Bytes& from_key = from_keys.emplace(read.filter, read.from_key).first->second;
-        from_key = std::min(from_key, read.from_key);
+    std::map<Bytes, StoredRead> by_filter;
+    const auto include = [&by_filter](const StoredRead& read) {
+        StoredRead& merged = by_filter.emplace(read.filter, read).first->second;
+        merged.from_key = std::min(merged.from_key, read.from_key);
+        merged.subscribed_at_ms = std::max(merged.subscribed_at_ms, read.subscribed_at_ms);
     };
     for (const auto& [id, read] : unacknowledged_) include(read);
     if (reads_) {
@@ -89,8 +98,8 @@ std::vector<StoredRead> RetainedReads::incomplete() const {
             include(reads_->filters[at]);
     }
     std::vector<StoredRead> out;
-    out.reserve(from_keys.size());
-    for (const auto& [filter, from_key] : from_keys) out.push_back({filter, from_key});
+    out.reserve(by_filter.size());
+    for (const auto& [filter, read] : by_filter) out.push_back(read);
     return out;
 }
 

@@ -39,7 +39,7 @@ void Session::take_input(ByteView input) {
 }
 
 bool Session::accepts_input() const {
-    if (state_ == State::claiming && handshake_->listens_for_end)
+    if (state_ >= State::claiming && state_ < State::running && handshake_->listens_for_end)
         return input_.size() < kLookAheadBytesMax;
     if (!looks_ahead()) return takes_packets() && !is_throttled_ && !inbox_.is_full();
     // The end of the socket would discard the publishes before a DISCONNECT.

@@ -212,8 +212,14 @@ void Session::wait_at_most(Milliseconds time) {
 }
 
 void Session::on_handshake_timer() {
-    if (state_ == State::claiming && context_.deadline != handshake_->deadline)
-        return continue_claim();
+    if (state_ == State::claiming && context_.deadline != handshake_->deadline) {
+        // A client may give up while its node is cut off. One that has sent packets wants them handled.
+        handshake_->listens_for_end |= input_.empty();
+        continue_claim();
+        if (state_ != State::claiming && !context_.failure)
+            context_.host.stop_waiting(context_.claimed_key, context_.address());
+        return;
+    }
     if (state_ == State::storing_will) return accept();
     // A client that has sent nothing is a probe.
     if (context_.stats->recv_oct == 0) return end();

@@ -56,6 +56,8 @@ void Session::end(Milliseconds linger) {
     if (will_ && context_.host.is_clustered() && !is_stopping) {
         will_check_ = WillCheck::awaited;
         context_.host.check_will(context_.address());
+    } else if (will_ && context_.host.is_cut_off()) {
+        will_check_ = WillCheck::in_doubt;
     }
     state_ = State::draining;
     next_search_.reset();

@@ -191,7 +191,11 @@ void SessionQueues::finish_entry(const amqp::AmqpError* error) {
     change.codes.push_back(error ? reason_of(*error) : static_cast<Reason>(entry.options.qos));
     if (error) {
         const bool is_denied = error->code == amqp::ReplyCode::access_refused;
-        if (!is_denied || !adds || context_.config.disconnects_unauthorized) context_.fail(*error);
+        const bool disconnects = !is_denied || !adds || context_.config.disconnects_unauthorized;
+        if (disconnects && is_denied && change.is_batched)
+            change.denial = *error;
+        else if (disconnects)
+            context_.fail(*error);
     } else {
         if (adds && !entry.spelling.empty()) subscriptions_.spell(entry.filter, entry.spelling);
         if (context_.is_stored) store_entry(entry);
@@ -234,12 +238,14 @@ void SessionQueues::finish_change() {
     if (!change.left_groups.empty() && !context_.failure)
         return context_.host.check_group(
             context_.claimed_key, context_.address(), change.left_groups.back());
+    if (change.denial) context_.fail(*change.denial);
     context_.answer(encode_filter_acks(context_.version, change.answer, change.id, change.codes));
     if (context_.failure) return;
+    const auto now_ms = static_cast<std::uint64_t>(context_.now.wall.count());
     for (std::size_t at = 0; at < change.entries.size(); ++at) {
         const Change::Entry& entry = change.entries[at];
         if (!is_failure(change.codes[at]) && entry.retain_handling != RetainHandling::never)
-            outbox_.retained().add({entry.filter});
+            outbox_.retained().add({entry.filter, {}, now_ms});
     }
     change_.reset();
     context_.is_busy = false;

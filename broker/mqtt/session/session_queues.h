@@ -66,6 +66,9 @@ private:
         std::size_t unconfirmed_writes = 0;
         /// A persistent session has left these shared subscriptions, which may end now.
         std::vector<Bytes> left_groups = {};
+        /// Filters are bound ahead in batches, so a denied one ends the connection only after the rest.
+        bool is_batched = false;
+        std::optional<amqp::AmqpError> denial = std::nullopt;
     };
 
     /// These binding keys of one queue are bound in one change of the topology.

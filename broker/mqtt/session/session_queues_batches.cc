@@ -52,6 +52,7 @@ void SessionQueues::bind_change_in_batches() {
                 add_to_batches(batches, queues[entry.options.qos > 0 ? 1 : 0], entry.filter);
         }
     }
+    change_->is_batched = !batches.empty();
     bind_batches(std::move(batches), [this] { continue_change(); });
 }
 

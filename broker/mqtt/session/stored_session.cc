@@ -40,6 +40,7 @@ Bytes StoredSession::encode(std::span<const StoredRead> reads) {
             ByteWriter(out).u16(static_cast<std::uint16_t>(text->size()));
             out += *text;
         }
+        ByteWriter(out).u64(one.subscribed_at_ms);
     }
     return out;
 }
@@ -65,6 +66,8 @@ void StoredSession::add(ByteView key, ByteView properties, ByteView value) {
         while (in.ok() && !in.rest().empty()) {
             StoredRead one{Bytes(in.view(in.u16()))};
             one.from_key = in.view(in.u16());
+            one.subscribed_at_ms = in.u64();
+            one.is_resumed = true;
             if (in.ok()) reads.push_back(std::move(one));
         }
     } else if (key.starts_with("in.")) {

@@ -23,6 +23,10 @@ struct StoredRead {
     Bytes filter;
     /// The client has acknowledged the messages with lower routing keys.
     Bytes from_key = {};
+    /// Values that were written after this time reach the client through the session's queues.
+    std::uint64_t subscribed_at_ms = 0;
+    /// An earlier connection has begun the read. This is not stored.
+    bool is_resumed = false;
 };
 
 struct StoredSession {

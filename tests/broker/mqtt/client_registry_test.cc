@@ -84,6 +84,30 @@ TEST(ClientRegistry, OneOfThreeSimultaneousClientsStays) {
     EXPECT_EQ(all.admitted, std::set{3U});
 }
 
+TEST(ClientRegistry, AClientThatHasStoppedWaitingWinsAgainstALateClaim) {
+    Registries all;
+    all.connect(2);
+    all.connect(0);
+    all.nodes[0].stop_waiting("key", {0, {all.clients, 1}});
+    all.finish();
+    EXPECT_EQ(all.admitted, std::set{all.clients});
+    EXPECT_FALSE(all.nodes[2].is_claimed("key"));
+}
+
+TEST(ClientRegistry, AProbeFindsAClientAndLeavesItConnected) {
+    Registries all;
+    all.connect(2);
+    all.finish();
+    std::map<Bytes, bool> found;
+    for (const Bytes key : {"key", "other"})
+        all.nodes[0].probe(key, {NodeId(2), NodeId(3)}, [&found, key](bool is_connected) {
+            found[key] = is_connected;
+        });
+    all.finish();
+    EXPECT_EQ(found, (std::map<Bytes, bool>{{"key", true}, {"other", false}}));
+    EXPECT_EQ(all.admitted, std::set{1U});
+}
+
 TEST(ClientRegistry, DoesNotWaitForAnUnreachableNode) {
     Registries all;
     all.connect(0);

@@ -37,6 +37,7 @@ RUN_ELSEWHERE = {
         "python": (4, ["packaging/test_wheel.py", "packaging/test_c_library.py"]),
         "xml": (1, ["packaging/test_jar.py"]),
     },
+    "mqtt.md": {"python": (1, ["integration/mqtt/test_mqtt_sessions.py"])},
     "testing.md": {
         "c": (1, ["packaging/test_c_library.py"]),
         "java": (1, ["packaging/test_jar.py"]),

@@ -1,11 +1,16 @@
 """What outlasts an MQTT connection: wills, QoS 2, bindings, and the operator's view of them."""
 
+import subprocess
+import sys
+import time
 from urllib.parse import quote
 
+import amqp
 import pika
 
 import mqtt_wire as wire
-from leveret_broker import main, needs_own_broker
+from leveret_broker import ROOT, main, needs_own_broker
+from manual_blocks import blocks
 from mqtt_case import LASTING, MqttCase
 from mqtt_wire import Message
 
@@ -43,6 +48,21 @@ class Wills(MqttCase):
         self.assertEqual(b"end", self.receive(watcher).payload)
         retained = self.get("/mqtt/retained/%2F")["messages"]
         self.assertEqual(["gone/away"], [one["topic"] for one in retained])
+
+    def test_the_device_of_the_manual(self):
+        [program] = [one.text for one in blocks(of=ROOT / "docs/mqtt.md")
+                     if one.language == "python"]
+        watcher = self.client("watcher")
+        watcher.subscribe({"status/lamp": 1})
+        with subprocess.Popen([sys.executable, "-uc", program.replace("1883", str(self.port()))],
+                              stdout=subprocess.PIPE) as device:
+            try:
+                self.assertEqual(b"online", self.receive(watcher).payload)
+                self.assertEqual(0, self.publish(watcher, "commands/lamp", "on"))
+                self.assertEqual(b"on\n", device.stdout.readline())
+            finally:
+                device.kill()
+        self.assertEqual(b"offline", self.receive(watcher).payload)
 
     def test_a_stop_publishes_each_will_once(self):
         self.disconnect(self.watcher())
@@ -113,6 +133,7 @@ class ExactlyOnce(MqttCase):
         self.send().expect(wire.PUBREC)
         self.assertEqual([b"once"], self.received())
         self.assertEqual(0x83, self.publish(self.reader, "only"))
+        self.assertEqual(0, self.publish(self.client("without reason codes", level=4), "only"))
 
     def test_a_rejected_packet_is_not_repeated_to_the_subscribers(self):
         channel = self.connect().channel()
@@ -151,6 +172,58 @@ class ExactlyOnce(MqttCase):
 
 
 @needs_own_broker
+class InterruptedRetainedRead(MqttCase):
+    """The reader loses its connection with the first of two retained messages in flight."""
+
+    def setUp(self):
+        super().setUp()
+        self.writer = self.client("writer")
+        for topic in ("r/1", "r/2"):
+            self.retain(topic, "old")
+        reader = self.client("reader", properties={**LASTING, "receive-maximum": 1})
+        reader.subscribe({"r/#": 2, "end": 2})
+        self.first = self.receive(reader)
+        self.disconnect(reader)
+
+    def retain(self, topic, payload):
+        self.writer.send(self.writer.publish_bytes(Message(topic, payload, 2, True, 9)))
+        self.writer.expect(wire.PUBREC)
+        self.writer.send(wire.acknowledgement(wire.PUBREL, 9))
+        self.writer.expect(wire.PUBCOMP)
+        # A subscription and a write are compared by the millisecond.
+        time.sleep(0.01)
+
+    def resume(self, count):
+        """Completes so many deliveries, and checks that no more follow."""
+        reader = self.client("reader", **RESUMED)
+        messages = [self.receive(reader) for _ in range(count)]
+        for message in messages:
+            reader.send(wire.acknowledgement(wire.PUBREC, message.packet_id))
+            reader.expect(wire.PUBREL)
+            reader.send(wire.acknowledgement(wire.PUBCOMP, message.packet_id))
+        self.assertEqual(0, self.publish(self.client("last"), "end"))
+        self.assertEqual(b"end", self.receive(reader).topic)
+        return messages
+
+    def test_a_backlog_and_newer_values_repeat_nothing(self):
+        time.sleep(0.01)
+        self.retain("r/3", "new")
+        got = {one.topic: one.packet_id for one in self.resume(3)}
+        self.assertEqual({b"r/1", b"r/2", b"r/3"}, set(got))
+        self.assertEqual(self.first.packet_id, got[b"r/1"])
+
+    def test_a_crash_after_its_completion_repeats_nothing(self):
+        self.resume(2)
+        self.retain("other", "commits the acknowledgements")
+        self.broker.kill()
+        self.broker.start()
+        reader = self.client("reader", **RESUMED)
+        self.publish(self.client("last"), "end", "again")
+        while (message := self.receive(reader)).payload != b"again":
+            self.assertEqual(b"end", message.topic)
+
+
+@needs_own_broker
 class Bindings(MqttCase):
     def test_subscriptions_survive_a_recreated_exchange(self):
         declaration = {"type": "topic", "durable": True}
@@ -166,6 +239,11 @@ class Bindings(MqttCase):
         self.done(201, "PUT", "/exchanges/%2F/devices", declaration)
         self.eventually(lambda: self.get(bindings) == before)
         self.assertEqual(5, len(before))
+        with amqp.Connection(f"127.0.0.1:{self.port('amqp')}") as connection:
+            channel = connection.channel()
+            channel.exchange_delete("devices", nowait=True)
+            channel.exchange_declare("devices", "topic", durable=True, auto_delete=False)
+        self.eventually(lambda: self.get(bindings) == before)
 
     def test_one_denied_filter_among_many_leaves_the_others_bound(self):
         self.restart_with("mqtt.disconnect_on_unauthorized=false")
@@ -179,6 +257,15 @@ class Bindings(MqttCase):
         bound = self.get("/exchanges/%2F/amq.topic/bindings/source")
         self.assertEqual({f"own.{number}" for number in range(600)},
                          {one["routing_key"] for one in bound})
+
+    def test_the_filters_after_a_denied_one_are_bound_only_if_they_are_granted(self):
+        self.done(201, "PUT", "/topic-permissions/%2F/guest",
+                  {"exchange": "amq.topic", "write": ".*", "read": "^own"})
+        client = self.client("device", properties=LASTING)
+        client.send(client.subscribe_bytes({"other": 0, "own/1": 1, "own/2": 1}))
+        self.assertEqual(b"\x87\1\1", client.expect(wire.SUBACK).body[-3:])
+        self.is_closed(client, 0x87)
+        self.assertEqual(2, len(self.get("/mqtt/clients/%2F/device")["subscriptions"]))
 
     def test_a_group_ends_when_its_last_persistent_member_unsubscribes(self):
         name = "mqtt-subscription-g/jobs-shared"
@@ -212,6 +299,14 @@ class Views(MqttCase):
             self.get("/mqtt/retained/%2F?" + query, 400)
         self.add_user("ann", "monitoring")
         self.get("/mqtt/retained/%2F", 401, user="ann", password="pw")
+
+    def test_a_store_has_its_size_in_a_declaration_and_counts_against_no_limit(self):
+        self.done(204, "PUT", "/vhost-limits/%2F/max-queues", {"value": 1})
+        client = self.client("device", will=Message("gone", "x"))
+        self.publish(client, "kept", retain=True)
+        client.subscribe({"t": 1})
+        declared = self.connect().channel().queue_declare("amq.mqtt.retained", passive=True)
+        self.assertEqual(1, declared.method.message_count)
 
     def test_a_client_s_subscriptions_session_and_will(self):
         will = Message("gone", "bye", 1, True)
