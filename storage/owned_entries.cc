@@ -60,6 +60,8 @@ constexpr auto kTopEntries = std::to_array<EntryRule>({
     {"without-damaged-tables"},
     {"recover", EntryShape::file, EntryRole::bookkeeping, "recover_cluster"},
     {"recover.new", EntryShape::file, EntryRole::bookkeeping, "recover_cluster"},
+    {"backup-gaps", EntryShape::file, EntryRole::bookkeeping, "{\"queues\""},
+    {"backup-gaps.new", EntryShape::file, EntryRole::bookkeeping, "{\"queues\""},
     {"drain-*.moved", EntryShape::file, EntryRole::bookkeeping, "LVTMOVE1"},
     {"reset", EntryShape::empty_file, EntryRole::reset_marks},
     {"PROTOCOLS", EntryShape::file, EntryRole::reset_marks},

@@ -123,7 +123,7 @@ Result<void> StoreCopy::finish() {
 
 Result<std::optional<Lsn>> StoreCopy::copied_up_to(Fs& fs, const Path& data_dir) {
     const Path path = data_dir / kMark;
-    const Result<std::optional<Bytes>> mark = load_file(fs, path, kMarkBytesMax);
+    const Result<std::optional<Bytes>> mark = peek_file(fs, path, kMarkBytesMax);
     if (mark.has_error()) return mark.error();
     if (!*mark) return std::optional<Lsn>();
     std::uint64_t last = 0;
@@ -139,7 +139,7 @@ Result<std::optional<Lsn>> StoreCopy::copied_up_to(Fs& fs, const Path& data_dir)
 }
 
 Result<bool> StoreCopy::awaits_salvage(Fs& fs, const Path& data_dir) {
-    const Result<std::optional<Bytes>> mark = load_file(fs, data_dir / kMark, kMarkBytesMax);
+    const Result<std::optional<Bytes>> mark = peek_file(fs, data_dir / kMark, kMarkBytesMax);
     if (mark.has_error()) return mark.error();
     return *mark && !(*mark)->ends_with(kSalvagedLine);
 }

@@ -5,11 +5,16 @@
 #include "broker/management/json/global_parameters.h"
 #include "broker/management/json/json_values.h"
 #include "broker/member/catch_up_barrier.h"
+#include "broker/node/backup_staging.h"
 #include "broker/node/data_directory.h"
 #include "broker/node/store_salvage.h"
+#include "protocol/base/json_fields.h"
+#include "storage/durable_file.h"
 #include "storage/owned_entries.h"
 #include "storage/posix_fs.h"
 #include "storage/store_copy.h"
+
+#include <boost/json/serialize.hpp>
 
 #include <algorithm>
 #include <memory>
@@ -53,7 +58,7 @@ boost::json::object backup_report(
         const bool lags = outcome.lagging.contains(queue.home);
         const bool is_kept = queue.shard != nullptr ? outcome.reached.contains(queue.home)
                                                     : queue.record() != nullptr;
-        kept += queue.persistent && is_kept && queue.delays_for == nullptr ? 1 : 0;
+        kept += queue.persistent && (is_kept || lags) && queue.delays_for == nullptr ? 1 : 0;
         if (!queue.persistent || (is_kept && !lags)) return;
         (lags ? incomplete : missing)
             .push_back(boost::json::object{
@@ -138,6 +143,7 @@ private:
         source_.barrier.wait_again(
             outcome_, [self = shared_from_this(), now](const Outcome& outcome) {
                 self->cut_ = {now, outcome.reached};
+                self->gaps_ = backup_report(self->request_.topology(), outcome);
                 self->source_.store()->end_copy(
                     self->accepts(outcome) ? std::optional(now) : std::nullopt);
             });
@@ -149,13 +155,14 @@ private:
         });
     }
 
-    /// Runs on the store's thread. It uses `cut_` only after end_copy().
+    /// Runs on the store's thread. It uses `cut_` and `gaps_` only after end_copy().
     void finish(Result<void> made) {
         std::set<cluster::NodeId> short_logs;
         if (made.has_value()) {
             made = is_member_ ? add_log_ends(short_logs) : mark_without_logs();
             const bool is_usable = made.has_value() && (allows_incomplete_ || short_logs.empty());
             if (is_usable && has_protocols_) made = mark_protocols(target_);
+            if (is_usable && made.has_value()) made = record_gaps(!short_logs.empty());
             if (!is_usable) (void)storage::OwnedEntries(target_).remove({storage::EntryRole::data});
         }
         bytes_ = size_of_files(target_);
@@ -173,6 +180,16 @@ private:
         for (const auto& [shard, end] : cut_.ends)
             if (salvaged->short_logs.contains(shard)) short_logs.insert(shard);
         return {};
+    }
+
+    /// After a disaster the command's output is gone, so `leveret verify` needs it in the backup.
+    Result<void> record_gaps(bool has_short_logs) {
+        const bool is_complete = !has_short_logs && is_true_field(gaps_, "definitions_complete") &&
+                                 array_field(gaps_, "incomplete_queues").empty();
+        if (is_complete && array_field(gaps_, "missing_queues").empty()) return {};
+        gaps_["complete"] = is_complete;
+        storage::PosixFs files;
+        return storage::store_file(files, target_ / kBackupGapsFile, boost::json::serialize(gaps_));
     }
 
     Result<void> mark_without_logs() const {
@@ -210,6 +227,7 @@ private:
     const ControlRequest request_;
     Outcome outcome_;
     LogCut cut_;
+    boost::json::object gaps_;
     std::uint64_t messages_ = 0;
     std::uint64_t bytes_ = 0;
 };

@@ -104,8 +104,9 @@ void show_parameters(const ControlRequest& request) {
     if (!request.require_vhost()) return;
     JsonRows rows = parameter_rows(request.topology(), {request.vhost()}, true);
     // Scripts expect the limits in the first row.
-    std::ranges::stable_partition(
-        rows, [](const json::object& row) { return row.at("component") == "vhost-limits"; });
+    std::stable_partition(rows.begin(), rows.end(), [](const json::object& row) {
+        return row.at("component") == "vhost-limits";
+    });
     request.reply_rows(std::move(rows), "value");
 }
 

@@ -29,7 +29,14 @@ Result<void> stage_file(
     using Options = std::filesystem::perm_options;
     if (!error)
         std::filesystem::permissions(to, std::filesystem::perms::owner_write, Options::add, error);
-    if (error) return staging_error(from, error);
+    if (error) {
+        // A full volume can show as any error of the copy.
+        std::error_code ignored;
+        const std::uintmax_t free = std::filesystem::space(to.parent_path(), ignored).available;
+        const std::uintmax_t size = std::filesystem::file_size(from, ignored);
+        if (ignored || free >= size) return staging_error(from, error);
+        return Error{ErrorKind::no_space, "there is no space for a copy of " + from.string()};
+    }
     const auto file = files.open(to, storage::OpenMode::read);
     if (file.has_error()) return file.error();
     LVT_TRY((*file)->sync());

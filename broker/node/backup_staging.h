@@ -10,6 +10,9 @@
 
 namespace lvt::broker {
 
+/// A member's backup has this file if it lacks messages or definitions. It holds a JSON report.
+inline constexpr const char* kBackupGapsFile = "backup-gaps";
+
 struct BackupStaging {
     /// This is a backup, or the data directory of a broker that does not run. It is only read.
     std::filesystem::path backup;

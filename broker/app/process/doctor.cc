@@ -15,6 +15,7 @@
 #include "broker/node/data_directory.h"
 #include "storage/posix_fs.h"
 
+#include <fmt/ranges.h>
 #include <sys/stat.h>
 #include <sys/timex.h>
 #include <unistd.h>
@@ -22,6 +23,7 @@
 #include <algorithm>
 #include <array>
 #include <cstdio>
+#include <set>
 
 namespace lvt::broker {
 namespace {
@@ -94,7 +96,30 @@ Finding examine_port(const Port& port) {
         FindingKind::problem, fmt::format("{}. Stop it, or set another port ({})", text, port.key)};
 }
 
+/// A running broker has its ports, and a member listens on them only later, so binding cannot tell.
+void examine_shared_ports(const std::vector<Port>& ports, std::vector<Finding>& findings) {
+    const auto is_any = [](const std::string& host) { return host == "::" || host == "0.0.0.0"; };
+    for (auto one = ports.begin(); one != ports.end(); ++one) {
+        const ListenAddress& own = one->address;
+        const auto earlier = std::find_if(ports.begin(), one, [&](const Port& other) {
+            const ListenAddress& its = other.address;
+            return other.key != one->key && its.port == own.port &&
+                   (its.host == own.host || is_any(its.host) || is_any(own.host));
+        });
+        if (own.port != 0 && earlier != one)
+            findings.push_back(
+                {FindingKind::problem,
+                 fmt::format("{} and {} both have port {}", earlier->key, one->key, own.port)});
+    }
+}
+
 Finding examine_data_directory(const Config& config) {
+    if (belongs_to_cluster(config.data_dir) && holds_data(config.data_dir) &&
+        !awaits_reset(config.data_dir) && !wants_cluster(config))
+        return {
+            FindingKind::problem,
+            "cluster.listener: the data directory belongs to a node of a cluster; the key must be "
+            "set"};
     if (const Result<void> writable = check_data_directory(config.data_dir); writable.has_error())
         return {FindingKind::problem, writable.error().message};
     const Result<Volume> volume = volume_of(config.data_dir);
@@ -124,19 +149,36 @@ Finding examine_start(ApplicationOptions options) {
     return {FindingKind::ok, "a trial start has loaded the certificates and opened the ports"};
 }
 
-/// Returns the text of the import's error, or an empty string.
-std::string run_import(NodeParts& node, ChangeDefinitions import) {
+AdminReply run_import(NodeParts& node, ChangeDefinitions import) {
     AdminRequest request = std::move(import);
     node.core->administer(AdminId(1), request, node.clock.now());
     for (;;) {
         TurnOutput& output = node.core->end_turn(node.clock.now());
         if (!output.answers.empty()) {
-            std::string fault = fault_of_import(output.answers.front().reply);
+            AdminReply reply = std::move(output.answers.front().reply);
             output.clear();
-            return fault;
+            return reply;
         }
         output.clear();
         node.core->on_timer(node.clock.now());
+    }
+}
+
+/// Imports the file as if each virtual host and user that it needs existed, and lists those.
+AdminReply run_import_assuming(
+    NodeParts& node, const ChangeDefinitions& import, std::set<std::string>& assumed) {
+    for (;;) {
+        AdminReply reply = run_import(node, import);
+        const bool lacks_vhost = reply.outcome == AdminOutcome::no_such_vhost;
+        if (!lacks_vhost && reply.outcome != AdminOutcome::no_such_user) return reply;
+        const char* const kind = lacks_vhost ? "virtual host" : "user";
+        if (!assumed.insert(fmt::format("{} '{}'", kind, reply.text)).second) return reply;
+        ChangeDefinitions missing;
+        if (lacks_vhost)
+            missing.commands.emplace_back(PutVhost{reply.text});
+        else
+            missing.commands.emplace_back(PutUser{reply.text, {}, {}});
+        (void)run_import(node, std::move(missing));
     }
 }
 
@@ -154,14 +196,21 @@ Finding examine_definitions(ApplicationOptions options) {
     auto files =
         read_startup_definitions(node.config, nullptr, node.passwords, node.random, node.log);
     if (files.has_error()) return {kind, files.error().message};
-    for (DefinitionFile& file : *files) {
-        const std::string fault = run_import(node, std::move(file.import));
-        if (fault.empty()) continue;
-        const std::string text = fmt::format("{}: {}", file.path, fault);
-        if (!has_definitions) return {kind, text};
+    std::set<std::string> assumed;
+    for (const DefinitionFile& file : *files) {
+        const AdminReply reply = has_definitions ? run_import_assuming(node, file.import, assumed)
+                                                 : run_import(node, file.import);
+        if (reply.outcome == AdminOutcome::done) continue;
+        const std::string text = fmt::format("{}: {}", file.path, fault_of_import(reply));
+        if (!has_definitions || reply.outcome != AdminOutcome::not_found) return {kind, text};
         return {FindingKind::warning, text + " (the definitions that the broker has are not read)"};
     }
-    return {FindingKind::ok, "load_definitions: the files can be imported"};
+    if (assumed.empty()) return {FindingKind::ok, "load_definitions: the files can be imported"};
+    return {
+        FindingKind::warning,
+        fmt::format(
+            "load_definitions: the files can be imported if the broker has {}",
+            fmt::join(assumed, ", "))};
 }
 
 /// The broker creates the file and its directories, so the nearest existing one must be writable.
@@ -218,6 +267,7 @@ std::vector<Finding> examine(const Config& config) {
     else
         for (const Port& port : ports_of(config))
             if (port.address.port != 0) findings.push_back(examine_port(port));
+    examine_shared_ports(ports_of(config), findings);
     WarningCollector warnings(findings);
     const SystemClock clock;
     RecentLog log(warnings, clock);

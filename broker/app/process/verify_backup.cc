@@ -2,17 +2,25 @@
 
 #include "broker/app/process/scratch_directory.h"
 #include "broker/config/load/load_config.h"
+#include "broker/core/api/nested_json.h"
 #include "broker/core/topology/topology.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/management/json/json_values.h"
 #include "broker/node/backup_staging.h"
 #include "broker/node/node_parts.h"
 #include "protocol/base/json_fields.h"
+#include "storage/durable_file.h"
+#include "storage/owned_entries.h"
+#include "storage/posix_fs.h"
 
 #include <boost/json/serialize.hpp>
 
-#include <algorithm>
+#include <atomic>
+#include <csignal>
 #include <iostream>
+#include <map>
+#include <set>
+#include <tuple>
 
 namespace lvt::broker {
 namespace {
@@ -27,44 +35,82 @@ public:
     bool enabled(LogLevel level) const override { return level >= LogLevel::warning; }
 };
 
-/// Returns the `vhost`, `name`, `type` and number of `messages` of each durable queue. The
-/// messages in a delaying exchange have the type "delayed".
-json::array stored_queue_rows(const Topology& topology) {
-    json::array rows;
-    topology.for_each_entry([&rows](const QueueEntry& queue) {
+constexpr std::uint64_t kGapsBytesMax = std::uint64_t{256} * 1024 * 1024;
+
+std::atomic<bool>& is_interrupted() {
+    static constinit std::atomic<bool> flag{false};
+    return flag;
+}
+
+/// Returns what `ctl backup` has recorded, or an empty object if it found no gaps.
+Result<json::object> read_gaps(const std::filesystem::path& backup) {
+    storage::PosixFs files;
+    const auto text = storage::peek_file(files, backup / kBackupGapsFile, kGapsBytesMax);
+    if (text.has_error()) return text.error();
+    if (!*text) return json::object();
+    json::value gaps = parse_nested_json(**text);
+    if (gaps.is_object()) return std::move(gaps.get_object());
+    return Error{ErrorKind::corrupt, fmt::format("'{}' is damaged", kBackupGapsFile)};
+}
+
+/// Lists the durable queues. The messages in a delaying exchange have the type "delayed". The
+/// number of messages is null for a queue that only other nodes had.
+json::object describe_contents(const Topology& topology, const json::object& gaps) {
+    std::map<std::tuple<Bytes, Bytes, Bytes>, std::uint64_t> counts;
+    topology.for_each_entry([&counts](const QueueEntry& queue) {
         const QueueRecord* const record = queue.record();
         if (!queue.persistent || record == nullptr) return;
         const Exchange* const delays = queue.delays_for;
-        rows.push_back(json::object{
-            {"vhost", json_text(queue.vhost->name())},
-            {"name", json_text(delays ? delays->name() : queue.name)},
-            {"type", json_text(delays ? "delayed" : queue_type_name(queue.settings.type))},
-            {"messages", record->count()}});
+        counts[{
+            queue.vhost->name(),
+            delays ? delays->name() : queue.name,
+            Bytes(delays ? "delayed" : queue_type_name(queue.settings.type))}] += record->count();
     });
-    return rows;
-}
-
-json::object describe_contents(const Topology& topology) {
-    json::array queues = stored_queue_rows(topology);
-    std::ranges::sort(queues, {}, [](const json::value& queue) {
-        return std::pair(string_field(queue, "vhost"), string_field(queue, "name"));
-    });
+    std::set<std::pair<Bytes, Bytes>> missing;
+    for (const json::value& queue : array_field(gaps, "missing_queues"))
+        missing.emplace(string_field(queue, "vhost"), string_field(queue, "name"));
+    json::array queues;
     std::uint64_t messages = 0;
-    for (const json::value& queue : queues) messages += count_field(queue, "messages");
+    for (const auto& [key, count] : counts) {
+        const auto& [vhost, name, type] = key;
+        const bool is_missing = count == 0 && missing.contains({vhost, name});
+        messages += count;
+        queues.push_back(json::object{
+            {"vhost", json_text(vhost)},
+            {"name", json_text(name)},
+            {"type", type},
+            {"messages", is_missing ? json::value() : json::value(count)}});
+    }
     return {
         {"vhosts", topology.vhosts().size()},
         {"users", topology.users().size()},
         {"messages", messages},
+        {"complete", gaps.empty() || is_true_field(gaps, "complete")},
         {"queues", std::move(queues)}};
+}
+
+/// A backup has the file `copied`, and a broker's own directory has `lock`.
+Result<void> check_marks(const std::filesystem::path& backup) {
+    std::error_code ignored;
+    const auto has = [&](const char* name) { return exists(backup / name, ignored); };
+    // An operator creates such a file to open a journal without its damaged commits.
+    if (const auto names = storage::OwnedEntries(backup).list_in("journal"); names.has_value())
+        for (const std::string& name : *names)
+            if (name.starts_with("without-"))
+                return Error{ErrorKind::corrupt, "it has lost the commits of journal/" + name};
+    if (!has("FORMAT") || has("copied") || has("lock")) return {};
+    return Error{ErrorKind::invalid, "it is only a part of a backup: 'copied' is missing"};
 }
 
 /// Restores a copy as a cluster's recovery does, and opens it as a broker does, but without ports.
 Result<json::object> open_copy(const VerifyArguments& arguments) {
+    LVT_TRY(check_marks(arguments.backup));
+    const Result<json::object> gaps = read_gaps(arguments.backup);
+    if (gaps.has_error()) return gaps.error();
     ScratchDirectory scratch;
     LVT_TRY(scratch.create(arguments.scratch));
     WarningPrinter printer;
-    const std::atomic<bool> cancelled{false};
-    LVT_TRY(stage_backup({arguments.backup, scratch.path()}, cancelled, printer));
+    LVT_TRY(stage_backup({arguments.backup, scratch.path()}, is_interrupted(), printer));
     LVT_TRY(adopt_staged_backup(scratch.path()));
 
     ConfigSources sources;
@@ -82,29 +128,41 @@ Result<json::object> open_copy(const VerifyArguments& arguments) {
     if (const auto recovered = node.recover(); recovered.has_error()) return recovered.error();
     if (const auto problems = node.storage_watch->problems(); !problems.empty())
         return Error{ErrorKind::corrupt, problems.front()};
-    return describe_contents(node.core->topology());
+    return describe_contents(node.core->topology(), *gaps);
 }
 
 }  // namespace
 
 int run_verify(const VerifyArguments& arguments, bool as_json) {
-    const Result<json::object> contents = open_copy(arguments);
+    // The temporary copy must be removed before the process ends.
+    for (const int number : {SIGINT, SIGTERM})
+        (void)std::signal(number, [](int) { is_interrupted() = true; });
+    Result<json::object> contents = open_copy(arguments);
+    if (is_interrupted()) contents = Error{ErrorKind::io, "it was interrupted"};
     if (contents.has_error()) {
+        const bool is_full = contents.error().kind == ErrorKind::no_space;
         std::cerr << fmt::format(
-            "leveret: cannot verify {}: {}\n", arguments.backup.string(), contents.error().message);
+            "leveret: cannot verify {}: {}{}\n",
+            arguments.backup.string(),
+            contents.error().message,
+            is_full ? ". Name a directory with more free space with --scratch" : "");
         return 1;
     }
     if (as_json) {
         std::cout << json::serialize(*contents) << '\n';
         return 0;
     }
-    print_rows(
-        std::cout, array_field(*contents, "queues"), {"vhost", "name", "type", "messages"}, {});
+    json::array queues = array_field(*contents, "queues");
+    for (json::value& queue : queues)
+        if (queue.at("messages").is_null()) queue.at("messages") = "on other nodes";
+    print_rows(std::cout, queues, {"vhost", "name", "type", "messages"}, {});
     std::cout << fmt::format(
         "The backup is intact. It has {} virtual host(s), {} user(s) and {} message(s).\n",
         count_field(*contents, "vhosts"),
         count_field(*contents, "users"),
         count_field(*contents, "messages"));
+    if (!is_true_field(*contents, "complete"))
+        std::cout << "It was made with --allow-incomplete, and may lack confirmed data.\n";
     return 0;
 }
 

@@ -68,6 +68,24 @@ class DoctorTest(unittest.TestCase):
                 broker.start().stop() if starts else self.assertRaises(RuntimeError, broker.start)
                 shutil.rmtree(self.data, ignore_errors=True)
 
+    def test_faults_of_a_member(self):
+        member = ["cluster.listener=127.0.0.1:0", "cluster.secret=secret"]
+        broker = Broker(self.data, member).start()
+        self.addCleanup(broker.log.close)
+        broker.stop()
+        invalid = self.directory / "invalid.json"
+        invalid.write_text('{"exchanges": [{"name": "x", "vhost": "/", "type": "unknown"}]}')
+        port = PortHolder()
+        self.addCleanup(port.socket.close)
+        shared = [f"{name}.listeners.tcp.1=127.0.0.1:{port.number}" for name in ("mqtt", "stomp")]
+        for settings, text in (
+                ([], "the data directory belongs to a node of a cluster"),
+                ([*member, f"load_definitions={invalid}"], "invalid.json"),
+                ([*member, *shared], "both have port")):
+            code, said = self.findings(0, *(word for one in settings for word in ("--set", one)))
+            self.assertEqual(1, code, said)
+            self.assertRegex(said, f"problem .*{text}")
+
     def test_a_port_with_another_broker(self):
         other = Broker(settings=["server.version=3.6.6"]).start()
         self.addCleanup(other.stop)

@@ -51,6 +51,12 @@ class OneNode(BrokerCase):
                 done = verify(copy, scratch)
                 self.assertEqual((1, ""), (done.returncode, done.stdout), file)
                 shutil.rmtree(copy)
+        read_only = 'mount --bind -o ro "$1" "$1" && exec "$0" verify "$1" --scratch "$2"'
+        if subprocess.run(["unshare", "-rm", "true"], capture_output=True).returncode == 0:
+            subprocess.run(["unshare", "-rm", "sh", "-c", read_only, LEVERET, backup, scratch],
+                           check=True, stdout=subprocess.DEVNULL)
+        (backup / "copied").unlink()
+        self.assertIn("only a part of a backup", verify(backup, scratch).stderr)
         self.assertIn("it is not a backup", verify(scratch, scratch).stderr)
         self.assertEqual([], list(scratch.iterdir()))
 
@@ -71,6 +77,24 @@ class Follower(OperateCase):
         self.assertIn("and 2 queue(s), in", self.ctl(follower, "backup", str(backup)))
         self.assertEqual({("quorum", "quorum"): 5, ("stream", "stream"): 5},
                          counts(backup, self.directory))
+
+    def test_a_survivor_s_backup_tells_what_it_lacks(self):
+        cluster = self.cluster(replicate="quorum")
+        survivor, *lost = cluster.nodes
+        with connect(lost[0]) as connection:
+            channel = connection.channel()
+            channel.confirm_delivery()
+            for kind in ("quorum", "classic"):
+                channel.queue_declare(kind, durable=True, arguments={"x-queue-type": kind})
+            self.queue_leader(cluster, "quorum")
+        for node in lost:
+            node.broker.kill()
+        backup = self.directory / "backup"
+        self.assertIn("and 1 queue(s), in",
+                      self.ctl(survivor, "backup", "--allow-incomplete", str(backup)))
+        self.assertEqual({("quorum", "quorum"): 0, ("classic", "classic"): None},
+                         counts(backup, self.directory))
+        self.assertIn("may lack confirmed data", verify(backup, self.directory).stdout)
 
 
 if __name__ == "__main__":
