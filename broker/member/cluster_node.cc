@@ -141,7 +141,7 @@ Result<void> ClusterServer::Node::bind(const std::string& wanted) {
     if (tls.mode != LinkTlsMode::off) {
         auto context = TlsContext::load(config_.link_tls.tls, clock_, log_);
         if (context.has_error()) return std::move(context).error();
-        tls.context = std::move(context).value();
+        tls.context = tls_ = std::move(context).value();
     }
     transport_ = std::make_unique<PeerTransport>(
         PeerTransport::Options{

@@ -9,6 +9,7 @@
 #include "broker/net/peer/peer_inquiries.h"
 #include "broker/net/peer/peer_transport.h"
 #include "broker/net/peer/queue_links.h"
+#include "broker/net/tls/tls_context.h"
 #include "cluster/discovery/registry.h"
 #include "cluster/node/cleanup.h"
 #include "cluster/node/departures.h"
@@ -49,6 +50,9 @@ public:
     void begin_stop();  // any thread
     void stop();
     const std::string& name() const { return listener_->name(); }
+    std::vector<TlsCertificate> certificates() const {
+        return tls_ ? tls_->certificates() : std::vector<TlsCertificate>();
+    }
     ClusterStatus status() const;                                         // any thread
     void post(std::function<void()> run) { loop_.post(std::move(run)); }  // any thread
 
@@ -145,6 +149,7 @@ private:
     std::string secret_;
     std::string cluster_name_;
     std::shared_ptr<Listener> listener_;
+    std::shared_ptr<TlsContext> tls_;
     std::unique_ptr<PeerTransport> transport_;
     cluster::StateFile state_file_;
     /// As recovered, until the node belongs to a cluster.

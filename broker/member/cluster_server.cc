@@ -54,6 +54,7 @@ void ClusterServer::begin_stop() { node_->begin_stop(); }
 void ClusterServer::stop() { node_->stop(); }
 const std::string& ClusterServer::name() const { return node_->name(); }
 ClusterStatus ClusterServer::status() const { return node_->status(); }
+std::vector<TlsCertificate> ClusterServer::certificates() const { return node_->certificates(); }
 void ClusterServer::forget(std::string node, Done done) {
     node_->post([node = node_.get(), name = std::move(node), done = std::move(done)] {
         node->forget(name, done);

@@ -16,6 +16,7 @@
 namespace lvt::broker {
 
 struct NodeMemory;
+struct TlsCertificate;
 
 /// As it was at one moment; for listings.
 struct ClusterStatus {
@@ -181,6 +182,8 @@ public:
     const std::string& name() const;
     /// Any thread.
     ClusterStatus status() const;
+    /// Returns the certificate that this node shows to its peers, if any. Any thread may call it.
+    std::vector<TlsCertificate> certificates() const;
 
     // Operating it: any thread. What is done is told once, on the cluster's thread.
 

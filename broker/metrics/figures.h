@@ -32,8 +32,9 @@ inline std::uint64_t persistent(const QueueEntry& queue) {
     return contents_of(queue).persistents.count;
 }
 
-inline std::uint64_t ready_body_bytes(const QueueEntry& queue) {
-    return contents_of(queue).order.ready_body_bytes();
+inline std::uint64_t ready_body_bytes(const QueueEntry& entry) {
+    const Queue& queue = contents_of(entry);
+    return queue.table ? queue.persistents.body_bytes : queue.order.ready_body_bytes();
 }
 
 inline std::uint64_t unacked_body_bytes(const QueueEntry& queue) {

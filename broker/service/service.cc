@@ -19,7 +19,11 @@ NodeDescription NodeContext::describe() const {
     NodeDescription out;
     clients.describe(out);
     for (const auto& service : services) service->describe(out);
-    if (member) out.ports.push_back({"clustering", "cluster", member->server().name()});
+    if (!member) return out;
+    out.ports.push_back({"clustering", "cluster", member->server().name()});
+    for (TlsCertificate& one : member->server().certificates())
+        if (std::ranges::count(out.certificates, one.file, &TlsCertificate::file) == 0)
+            out.certificates.push_back(std::move(one));
     return out;
 }
 

@@ -146,12 +146,12 @@ void Call::ask_members(std::optional<cluster::NodeId> only, Members::Done done) 
     api.members.ask(InquiryKind::http, encode(question), only, std::move(done));
 }
 
-void Call::ask_for_rows(std::string target, Members::Done done) const {
+void Call::ask_for_rows(std::string target, Members::Done done, bool with_samples) const {
     for (const char* const samples : {"lengths", "msg_rates", "data_rates"}) {
         for (const char* const suffix : {"age", "incr"}) {
             const std::string key = fmt::format("{}_{}", samples, suffix);
             const char separator = target.find('?') == std::string::npos ? '?' : '&';
-            if (const auto value = query.find(key))
+            if (const auto value = query.find(key); value && with_samples)
                 target += fmt::format("{}{}={}", separator, key, percent_encoded(*value));
         }
     }

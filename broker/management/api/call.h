@@ -77,7 +77,7 @@ public:
     /// Asks all other members the same in the visitor's name, or `only` that one. is_of_all().
     void ask_members(std::optional<cluster::NodeId> only, Members::Done done);
     /// Asks all other members for the rows of `target`, with the samples that this request asks for.
-    void ask_for_rows(std::string target, Members::Done done) const;
+    void ask_for_rows(std::string target, Members::Done done, bool with_samples = true) const;
 
     /// May this user see what is in the virtual host?
     bool may_see(ByteView vhost_name) const;

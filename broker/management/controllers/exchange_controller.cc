@@ -36,19 +36,33 @@ std::optional<ExchangeRow> find_exchange(const CallPtr& call) {
     return std::nullopt;
 }
 
+/// Parsed JSON takes about this many times the memory of its text.
+constexpr std::uint64_t kParsedJsonFactor = 8;
+
 /// Runs the controller once the other members have said what they count, if the query needs that.
 template <void (*Controller)(const CallPtr&)>
 void with_parts(const CallPtr& call) {
-    if (!call->is_of_all() || !needs_any(Shape(call->query), "message_stats messages_delayed"))
+    if (!call->is_of_all() || call->query.flag("disable_stats") ||
+        !needs_any(Shape(call->query), "message_stats messages_delayed"))
         return Controller(call);
-    const std::string vhost = call->vhost.empty() ? "" : "/" + percent_encoded(call->vhost);
-    call->ask_for_rows(
-        fmt::format("/api/exchanges{}?columns=name,vhost,message_stats,messages_delayed", vhost),
-        [call](std::vector<MemberSaid> others) {
-            call->exchange_parts = exchange_parts_of(std::move(others), call->vhost);
-            // The virtual host may have been deleted while the members replied.
-            call->vhost.empty() || call->find_vhost() ? Controller(call) : call->not_found();
-        });
+    const bool is_item = call->names.size() > 1;
+    if (is_item && !find_exchange(call)) return;
+    std::string path = call->vhost.empty() ? "" : "/" + percent_encoded(call->vhost);
+    if (is_item) path += "/" + percent_encoded(call->names[1]);
+    std::string target =
+        fmt::format("/api/exchanges{}?columns=name,vhost,message_stats,messages_delayed", path);
+    Members::Done answer = [call, is_item](std::vector<MemberSaid> others) {
+        for (MemberSaid& one : others) {
+            if (!one.told) continue;
+            if (is_item) one.told->text = "[" + one.told->text + "]";
+            if (!call->make_room(kParsedJsonFactor * one.told->text.size())) return;
+        }
+        call->exchange_parts = exchange_parts_of(std::move(others), call->vhost);
+        // The virtual host may have been deleted while the members replied.
+        call->vhost.empty() || call->find_vhost() ? Controller(call) : call->not_found();
+    };
+    // The samples of all exchanges would take far more memory than the page that is shown.
+    call->ask_for_rows(std::move(target), std::move(answer), is_item);
 }
 
 void list_exchanges(const CallPtr& call) { answer_rows_of_vhosts<ExchangeSource>(call); }

@@ -105,9 +105,10 @@ void TlsContext::renew_if_changed() {
     log_.log(LogLevel::info, "{}: certificates have changed and are in use", config_.key);
 }
 
-std::vector<TlsCertificate> TlsContext::certificates() const {
+std::vector<TlsCertificate> TlsContext::certificates() {
     std::vector<TlsCertificate> all;
     const std::lock_guard lock(mutex_);
+    renew_if_changed();
     const auto add = [&all](const TlsIdentity& identity, const SSL_CTX* context) {
         if (const X509* const certificate = context ? SSL_CTX_get0_certificate(context) : nullptr)
             all.push_back(describe(identity.certfile, certificate));

@@ -52,7 +52,7 @@ public:
     [[nodiscard]] SslPtr new_session(Side side = Side::accepts);
 
     /// Any thread: those that new sessions get.
-    [[nodiscard]] std::vector<TlsCertificate> certificates() const;
+    [[nodiscard]] std::vector<TlsCertificate> certificates();
 
 private:
     /// What tells a file from another one under the same name.
