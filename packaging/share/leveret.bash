@@ -6,15 +6,15 @@ _leveret() {
     local command=${COMP_WORDS[1]:-} verb='' help words i broker=()
     COMPREPLY=()
     case $before in
-    --data-dir) compopt -o dirnames && return ;;
-    --config | --cacertfile) return ;; # readline offers files
+    --data-dir | --scratch | verify) compopt -o dirnames && return ;;
+    --config | --cacertfile | -p | --vhost) return ;; # readline offers files
     --set)
         words=$("$binary" tables | grep -o '"key":"[a-z_0-9.]*"' | cut -d '"' -f 4)
         mapfile -t COMPREPLY < <(compgen -W "$words" -- "$word")
         compopt -o nospace && return
         ;;
     esac
-    if ((COMP_CWORD == 1)); then
+    if ((COMP_CWORD == 1)) || [[ $command == help ]]; then
         help=$("$binary" --help 2>/dev/null)
     elif [[ $command == ctl ]]; then
         for ((i = 2; i < COMP_CWORD; ++i)); do
@@ -22,7 +22,7 @@ _leveret() {
             --data-dir | -p | --vhost) broker+=("${COMP_WORDS[@]:i++:2}") ;;
             -n | --node | -t | --timeout | --formatter) ((++i)) ;;
             -*) ;;
-            *) verb=${COMP_WORDS[i]} && break ;;
+            *) verb=${verb:-${COMP_WORDS[i]}} ;;
             esac
         done
         help=$("$binary" ctl help ${verb:+"${verb#help}"} 2>/dev/null)
@@ -33,7 +33,7 @@ _leveret() {
     [[ $before != --* ]] || words=$(sed -n "s/.*$before [A-Z]*:\{0,1\}[<{]\([a-z]*[|,][a-z|,]*\)[>}].*/\1/p" <<<"$help")
     if [[ -n $words ]]; then
         words=${words//[|,]/ }
-    elif [[ $word == -* || ($COMP_CWORD -gt 1 && $command != ctl) ]]; then
+    elif [[ $word == -* || ($COMP_CWORD -gt 1 && $command != ctl && $command != help) ]]; then
         words=$(grep -o -- '--[a-z][a-z-]*' <<<"$help")
     elif [[ -n $verb ]] && grep -q " $verb .*<\(quorum \)\?queue\(_name\)\?>" <<<"$help"; then
         # The names are not given to compgen, which would expand them as a shell does.

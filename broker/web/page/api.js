@@ -119,6 +119,7 @@ export function usePolled(load, inputs, seconds = 5) {
   const [answer, setAnswer] = useState(/** @type {{value?: T, refusal?: Refusal}} */ ({}));
   const [round, setRound] = useState(0);
   const loadedAt = useRef(/** @type {number | undefined} */ (undefined));
+  const loadedFor = useRef(inputs);
   useEffect(() => {
     const ending = new AbortController();
     let timer = 0;
@@ -129,12 +130,15 @@ export function usePolled(load, inputs, seconds = 5) {
         const value = await load(ending.signal);
         if (ending.signal.aborted) return;
         loadedAt.current = Date.now();
+        loadedFor.current = inputs;
         setAnswer({value});
       } catch (error) {
         if (ending.signal.aborted) return;
         if (!(error instanceof Refusal)) throw error;
-        error.staleSince = loadedAt.current;
-        setAnswer(before => ({value: before.value, refusal: error}));
+        // The rows of another choice must not stay below the label of this one.
+        const isSame = inputs.every((one, at) => Object.is(one, loadedFor.current[at]));
+        error.staleSince = isSame ? loadedAt.current : undefined;
+        setAnswer(before => ({value: isSame ? before.value : undefined, refusal: error}));
       }
       if (!ending.signal.aborted) timer = setTimeout(go, seconds * 1000);
     };

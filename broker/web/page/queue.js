@@ -136,7 +136,8 @@ function Actions({at, name, queue, refresh, onPause}) {
   };
   const remove = async () => {
     const messages = isDown ? 'An unknown number of messages' : counted(loaded.messages, 'message');
-    const text = `${messages} and its bindings are lost.`;
+    const where = loaded.vhost === '/' ? '' : `It is in the virtual host ${loaded.vhost}. `;
+    const text = `${where}${messages} and its bindings are lost.`;
     if (!await confirmed({title: `Delete ${name}?`, text, action: 'Delete'})) return;
     const gone = await act(() => ask(at, {method: 'DELETE'}).then(() => `${name} is deleted.`));
     if (gone) location.hash = '#/queues';

@@ -329,7 +329,7 @@ class Forms(PageCase):
             box.click()
         page.click("Delete")
         page.reads("Delete 2 queues?")
-        page.reads("b c in a, c in a b. Their messages and bindings are lost.")
+        page.reads("c in a b, b c in a. Their messages and bindings are lost.")
         page.click("Keep", "dialog")
 
         self.go("#/users")
