@@ -184,6 +184,7 @@ leveret_library(leveret_core CORE_HEADERS
         topology/replicate_parameter.cc
         topology/shard_balancer.cc
         topology/topology.cc
+        topology/topology_commands.cc
         topology/topology_definitions.cc
         topology/topology_errors.cc
         topology/topology_queues.cc
