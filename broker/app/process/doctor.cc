@@ -13,6 +13,8 @@
 #include "broker/net/accept/listener.h"
 #include "broker/net/io/event_loop.h"
 #include "broker/node/data_directory.h"
+#include "broker/node/standalone.h"
+#include "storage/durable_file.h"
 #include "storage/posix_fs.h"
 
 #include <fmt/ranges.h>
@@ -33,6 +35,7 @@ using FindingKind = Finding::Kind;
 /// A lower limit does not suffice for a few hundred clients and RocksDB's files.
 constexpr std::uint64_t kOpenFilesAdvised = 4096;
 constexpr Milliseconds kClockTolerance{60'000};
+constexpr std::uint64_t kNodeStateBytesMax = std::uint64_t{16} * 1024 * 1024;
 constexpr double kBytesOfGigabyte = 1e9;
 /// The index is a Finding::Kind.
 constexpr std::array kFindingWords{"ok", "warning", "problem"};
@@ -113,9 +116,18 @@ void examine_shared_ports(const std::vector<Port>& ports, std::vector<Finding>& 
     }
 }
 
+/// The only member of a cluster can continue as a standalone broker, but no other member can.
+bool has_other_members(const std::filesystem::path& data_dir) {
+    storage::PosixFs files;
+    const auto bytes = storage::peek_file(files, data_dir / "cluster" / "node", kNodeStateBytesMax);
+    if (bytes.has_error() || !*bytes) return false;
+    const Result<cluster::NodeState> state = cluster::NodeState::decode(**bytes);
+    return state.has_value() && state->cluster && !is_only_member(*state);
+}
+
 Finding examine_data_directory(const Config& config) {
-    if (belongs_to_cluster(config.data_dir) && holds_data(config.data_dir) &&
-        !awaits_reset(config.data_dir) && !wants_cluster(config))
+    if (!wants_cluster(config) && !awaits_reset(config.data_dir) &&
+        has_other_members(config.data_dir))
         return {
             FindingKind::problem,
             "cluster.listener: the data directory belongs to a node of a cluster; the key must be "

@@ -10,7 +10,7 @@ import unittest
 from pathlib import Path
 
 from certificates import Authority
-from cluster_nodes import PortHolder
+from cluster_nodes import Cluster, PortHolder
 from leveret_broker import LEVERET, Broker, needs_own_broker
 
 
@@ -73,6 +73,13 @@ class DoctorTest(unittest.TestCase):
         broker = Broker(self.data, member).start()
         self.addCleanup(broker.log.close)
         broker.stop()
+        self.assertEqual(0, self.findings()[0], "the only member can do without its cluster")
+        cluster = Cluster(self.directory, 2, hint=2)
+        self.addCleanup(cluster.close)
+        cluster.start()
+        cluster.await_members(2)
+        cluster.stop()
+        self.data = cluster.nodes[0].data
         invalid = self.directory / "invalid.json"
         invalid.write_text('{"exchanges": [{"name": "x", "vhost": "/", "type": "unknown"}]}')
         port = PortHolder()
