@@ -175,13 +175,14 @@ class OneNode(BrokerCase):
         self.broker.stop()
         self.broker.settings += [
             "cluster.listener=127.0.0.1:0", "cluster.secret=secret", "cluster.tls.mode=required",
-            f"cluster.tls.cacertfile={authority.certificate}",
+            f"cluster.tls.cacertfile={authority.file}",
             f"cluster.tls.certfile={files[0]}", f"cluster.tls.keyfile={files[1]}"]
         self.broker.start()
         self.fires("LeveretCertificateExpiring")
         for old, new in zip(files, authority.issue("renewed", days=20)):
             Path(new).replace(old)
-        await_true(lambda: "renewed" in self.ctl("certificates"), self.broker.log_text)
+        await_true(lambda: "renewed" in ctl(self.broker.data_dir, "certificates").stdout,
+                   self.broker.log_text)
         self.fires()
 
     def test_the_time_of_a_backup_survives_a_restart(self):
