@@ -116,8 +116,7 @@ void SessionQueues::detach(const Bytes& filter, ConsumerSlot slot, Done done) {
 }
 
 bool SessionQueues::may_be_imported(const Bytes& filter) const {
-    return context_.is_stored && has_binding_key(filter, context_.config) &&
-           !filter.starts_with("$share/");
+    return context_.is_stored && is_batchable(filter);
 }
 
 /// A session that came with imported definitions has bindings without stored subscriptions.
@@ -157,6 +156,11 @@ void SessionQueues::continue_change() {
         const ConsumerSlot old_slot = old ? old->slot : 0;
         if (context_.failure) {
             change.codes.push_back(context_.failure->reason);
+        } else if (change.denial) {
+            const ConsumerSlot slot = entry.options.qos > 0 ? kQos1Slot : kQos0Slot;
+            if (is_batchable(entry.filter) && old_slot != slot)
+                return unbind_refused(entry.filter, slot);
+            change.codes.push_back(Reason::not_authorized);
         } else if (change.answer == PacketType::unsuback && !old) {
             if (may_be_imported(entry.filter)) return remove_imported(entry.filter);
             change.codes.push_back(Reason::no_subscription_existed);

@@ -66,7 +66,8 @@ private:
         std::size_t unconfirmed_writes = 0;
         /// A persistent session has left these shared subscriptions, which may end now.
         std::vector<Bytes> left_groups = {};
-        /// Filters are bound ahead in batches, so a denied one ends the connection only after the rest.
+        /// Filters are bound ahead in batches, so a denial ends the connection only when the
+        /// filters after it are unbound again.
         bool is_batched = false;
         std::optional<amqp::AmqpError> denial = std::nullopt;
     };
@@ -110,6 +111,9 @@ private:
     /// Requires that the subscription has been erased or has moved to another slot.
     void detach(const Bytes& filter, ConsumerSlot slot, Done done);
     bool may_be_imported(const Bytes& filter) const;
+    /// Returns true if the filter has a binding to one of the session's own queues.
+    bool is_batchable(const Bytes& filter) const;
+    void unbind_refused(const Bytes& filter, ConsumerSlot slot);
     void remove_imported(const Bytes& filter);
     void continue_change();
     void finish_entry(const amqp::AmqpError* error);

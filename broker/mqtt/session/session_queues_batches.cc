@@ -13,6 +13,10 @@ constexpr std::size_t kBatchKeysMax = 256;
 
 }  // namespace
 
+bool SessionQueues::is_batchable(const Bytes& filter) const {
+    return has_binding_key(filter, context_.config) && !filter.starts_with("$share/");
+}
+
 void SessionQueues::add_to_batches(
     std::vector<BindingBatch>& batches, const amqp::QueueDeclare& queue, ByteView filter) const {
     const auto has_room = [&queue](const BindingBatch& one) {
@@ -47,13 +51,19 @@ void SessionQueues::bind_change_in_batches() {
         const amqp::QueueDeclare queues[] = {
             own_declaration(kQos0Slot), own_declaration(kQos1Slot)};
         for (const Change::Entry& entry : change_->entries) {
-            if (has_binding_key(entry.filter, context_.config) &&
-                !entry.filter.starts_with("$share/"))
+            if (is_batchable(entry.filter))
                 add_to_batches(batches, queues[entry.options.qos > 0 ? 1 : 0], entry.filter);
         }
     }
     change_->is_batched = !batches.empty();
     bind_batches(std::move(batches), [this] { continue_change(); });
+}
+
+void SessionQueues::unbind_refused(const Bytes& filter, ConsumerSlot slot) {
+    detach(filter, slot, [this](const amqp::AmqpError* /*denied*/) {
+        change_->codes.push_back(Reason::not_authorized);
+        continue_change();
+    });
 }
 
 void SessionQueues::rebind() {

@@ -258,14 +258,16 @@ class Bindings(MqttCase):
         self.assertEqual({f"own.{number}" for number in range(600)},
                          {one["routing_key"] for one in bound})
 
-    def test_the_filters_after_a_denied_one_are_bound_only_if_they_are_granted(self):
+    def test_the_filters_after_a_denied_one_are_not_bound(self):
         self.done(201, "PUT", "/topic-permissions/%2F/guest",
                   {"exchange": "amq.topic", "write": ".*", "read": "^own"})
         client = self.client("device", properties=LASTING)
+        client.subscribe({"own/1": 1})
         client.send(client.subscribe_bytes({"other": 0, "own/1": 1, "own/2": 1}))
-        self.assertEqual(b"\x87\1\1", client.expect(wire.SUBACK).body[-3:])
+        self.assertEqual(b"\x87\x87\x87", client.expect(wire.SUBACK).body[-3:])
         self.is_closed(client, 0x87)
-        self.assertEqual(2, len(self.get("/mqtt/clients/%2F/device")["subscriptions"]))
+        bound = self.get("/exchanges/%2F/amq.topic/bindings/source")
+        self.assertEqual(["own.1"], [one["routing_key"] for one in bound])
 
     def test_a_group_ends_when_its_last_persistent_member_unsubscribes(self):
         name = "mqtt-subscription-g/jobs-shared"
