@@ -76,7 +76,7 @@ const SessionState* find_named_session(const Call& call, bool with_guests) {
     return nullptr;
 }
 
-/// Null: there is none here that the user may see, and the client is told by somebody else.
+/// Returns null if it has refused the request, or has passed it on to the other nodes.
 const SessionState* find_session(const CallPtr& call) {
     const SessionState* const session = find_named_session(*call, false);
     if (session && visible<SessionState>(call)(*session)) return session;
