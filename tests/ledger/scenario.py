@@ -44,6 +44,7 @@ class Scenario:
         self.ledger = Ledger(self.promises(way_in, way_out))
         self.publisher = Publisher(way_in(), nodes, self.ledger, self.random)
         self.consumer = Consumer(way_out(self.last, plan["queue"] == "stream"), nodes, self.ledger)
+        self.consumer.way.is_replicated = self.place.replicates
         self.is_under_way = lambda: self.consumer.received
 
     def promises(self, way_in, way_out):

@@ -24,6 +24,7 @@ class WayOut:
     loses_per_failure = 0
     # Its queue is the broker's choice, if this is set.
     own_queue = None
+    is_replicated = False
 
     def __init__(self, queue, is_stream=False):
         self.queue = queue
@@ -201,7 +202,9 @@ class Sqs(WayOut):
     def acknowledge(self, deliveries):
         reply = self.sqs.delete_message_batch(QueueUrl=self.url, Entries=[
             {"Id": str(at), "ReceiptHandle": one.receipt} for at, one in enumerate(deliveries)])
-        return [deliveries[int(one["Id"])] for one in reply.get("Successful", [])]
+        # Only a replicated queue stores the deletion before it replies.
+        stored = reply.get("Successful", []) if self.is_replicated else []
+        return [deliveries[int(one["Id"])] for one in stored]
 
 
 class Http(WayOut):
