@@ -2,8 +2,8 @@
 //
 // - The queue of an MQTT subscriber remembers the identities of recent messages of QoS 2, and drops
 //   a repeat. An identity shares its message's commit, as any deduplication ID does.
-// - If that queue is full, the publish is rejected only if the message has no other queue and the
-//   client speaks MQTT 5. An earlier client would repeat it, with all that it has sent since.
+// - If that queue is full, the publish is rejected only if the message has no other queue. The
+//   other queues would otherwise get it again with each attempt.
 //
 // The queue may be at another node, so the publisher's node marks the message with a hidden header.
 // A client that consumes the message and publishes it again has no such mark.
@@ -20,8 +20,7 @@ struct PublishMark {
 };
 
 /// Replaces the message of an MQTT client by a marked copy, if one of the rules can concern it.
-/// Only the clients that get reason codes publish with `is_mandatory`.
-void mark_publish(CoreContext& core, const Route& route, bool is_mandatory, MessagePtr& message);
+void mark_publish(CoreContext& core, const Route& route, MessagePtr& message);
 /// Returns an empty mark for any other message.
 PublishMark mark_of(const Message& message);
 

@@ -88,10 +88,6 @@ bool is_will(const Queue& queue, ByteView key) {
     return is_session_table(queue) && key.starts_with(kWillKeyPrefix);
 }
 
-std::uint64_t epoch_of(const TableEntry& entry) {
-    return amqp::Properties(entry.properties()).timestamp().value_or(0);
-}
-
 /// Applies the rules for epochs in api/tables.h.
 bool is_overtaken(const Queue& queue, const Message& message) {
     const amqp::Properties properties(message.properties());
@@ -101,15 +97,15 @@ bool is_overtaken(const Queue& queue, const Message& message) {
     if (!is_will(queue, key)) {
         const Bytes record = Bytes(key.substr(0, key.find('.') + 1)).append(kSessionRecordKey);
         const TableEntry* const entry = queue.table->find(record);
-        return entry && epoch_of(*entry) > *epoch;
+        return entry && entry->epoch() > *epoch;
     }
     const TableEntry* const entry = queue.table->find(key);
     // The entry may be outdated while the table has not taken all earlier writes.
     const bool is_current = queue.order.ready() == 0;
     if (properties.type() == ByteView(kWillUpdateType))
-        return !is_current || !entry || epoch_of(*entry) != *epoch;
-    if (message.body().empty()) return entry ? epoch_of(*entry) > *epoch : is_current;
-    return entry && epoch_of(*entry) > *epoch + kWillEpochMargin;
+        return !is_current || !entry || entry->epoch() != *epoch;
+    if (message.body().empty()) return entry ? entry->epoch() > *epoch : is_current;
+    return entry && entry->epoch() > *epoch + kWillEpochMargin;
 }
 
 /// Returns true if the entry has expired, or if its owner has been deleted.

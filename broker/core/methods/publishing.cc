@@ -62,7 +62,7 @@ void Publishing::publish(ChannelState& channel, Publish& command) {
     if (channel.mode == ChannelMode::transaction)
         return transaction_buffer_.add(channel, command, *route);
     if (channel.session->traits.stores_state && command.publish_seqno) [[unlikely]]
-        mark_publish(core_, *route, command.mandatory, command.message);
+        mark_publish(core_, *route, command.message);
     if (dispatcher_.behind() > 0) [[unlikely]]
         flow_control_.hold_back_if_behind(*channel.session, *route);
     if (!route->elsewhere.empty() && leader_wait_.wait(channel, *route, command)) [[unlikely]]

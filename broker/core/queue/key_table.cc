@@ -1,5 +1,7 @@
 #include "broker/core/queue/key_table.h"
 
+#include "protocol/amqp/properties.h"
+
 namespace lvt::broker {
 
 namespace {
@@ -12,6 +14,10 @@ ByteView without_exchange(const Message& message) {
 }
 
 }  // namespace
+
+std::uint64_t KeyTable::Entry::epoch() const {
+    return amqp::Properties(properties()).timestamp().value_or(0);
+}
 
 std::uint64_t KeyTable::growth_by(const Message& message) const {
     if (message.body().empty()) return 0;

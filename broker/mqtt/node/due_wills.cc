@@ -19,10 +19,6 @@ constexpr Milliseconds kProbeTimeout{1'000};
 /// A test can advance the message clock at any time.
 constexpr Milliseconds kWaitingWillCheck{250};
 
-std::uint64_t epoch_of(const KeyTable::Entry& entry) {
-    return amqp::Properties(entry.properties()).timestamp().value_or(0);
-}
-
 }  // namespace
 
 void DueWills::on_tick() {
@@ -68,10 +64,10 @@ void DueWills::look_at(const Bytes& vhost, const Queue& queue) {
         const std::optional<StoredWill> will = StoredWill::decode(at->body());
         if (!will || (will->due_ms == 0 && !own_.is_orphan(*will))) continue;
         Waiting& waiting = waiting_[ClientName{will->client_id, vhost}.key()];
-        if (waiting.epoch != epoch_of(*at)) {
+        if (waiting.epoch != at->epoch()) {
             const bool has_ended = will->due_ms != 0;
             waiting = {
-                epoch_of(*at),
+                at->epoch(),
                 has_ended ? will->due_ms
                           : parts_.message_ms() + std::uint64_t{will->delay_s} * 1000,
                 has_ended ? now : now + kWillGrace};
@@ -90,7 +86,7 @@ bool DueWills::publish_if_due(const Bytes& key, Waiting& waiting) {
     const Queue* const queue = is_due ? parts_.led_session_table(name.vhost) : nullptr;
     if (!queue) return true;
     const KeyTable::Entry* const entry = queue->table->find(StoredWill::key_of(name.id));
-    if (!entry || epoch_of(*entry) != waiting.epoch) return false;
+    if (!entry || entry->epoch() != waiting.epoch) return false;
     if (waiting.is_published || registry_.is_claimed(key)) return true;
     const std::optional<StoredWill> will = StoredWill::decode(entry->body());
     if (!will || (will->due_ms == 0 && !own_.is_orphan(*will))) return false;

@@ -133,7 +133,9 @@ class ExactlyOnce(MqttCase):
         self.send().expect(wire.PUBREC)
         self.assertEqual([b"once"], self.received())
         self.assertEqual(0x83, self.publish(self.reader, "only"))
-        self.assertEqual(0, self.publish(self.client("without reason codes", level=4), "only"))
+        writer = self.client("without reason codes", level=4)
+        writer.send(writer.publish_bytes(Message("only", "kept by its publisher", 1, False, 1)))
+        self.is_closed(writer)
 
     def test_a_rejected_packet_is_not_repeated_to_the_subscribers(self):
         channel = self.connect().channel()
