@@ -4,11 +4,8 @@
 #include "broker/core/record/queue_record.h"
 #include "broker/core/topology/topology.h"
 #include "broker/node/queue_rescue.h"
-#include "storage/named_thread.h"
 
 #include <algorithm>
-#include <chrono>
-#include <future>
 #include <memory>
 
 namespace lvt::broker {
@@ -60,11 +57,6 @@ MemberReplacement::MemberReplacement(
       log_(log),
       process_(find_old_data(data_dir, log), core.topology(), *this, log) {}
 
-MemberReplacement::~MemberReplacement() {
-    stopping_ = true;
-    for (std::thread& thread : threads_) thread.join();
-}
-
 void MemberReplacement::check() {
     if (!cluster_.status().removed) process_.check();
 }
@@ -98,34 +90,26 @@ void MemberReplacement::forget(NodeId member, Done done) {
 
 void MemberReplacement::run_job(
     const Path& directory, std::function<Result<void>()> job, JobDone done) {
-    threads_.push_back(
-        named_thread("set-aside", [this, directory, job = std::move(job), done = std::move(done)] {
-            const Result<void> result = job();
-            if (stopping_) return;
-            if (result.has_error())
-                log_.log(
-                    LogLevel::error, "cluster: {}: {}", directory.string(), result.error().message);
-            const JobResult ended{
-                result.has_value(), has_mark(directory, SetAsideMark::incomplete)};
-            thread_.loop().post([done, ended] { done(ended); });
-        }));
+    jobs_.start("set-aside", [this, directory, job = std::move(job), done = std::move(done)] {
+        const Result<void> result = job();
+        if (jobs_.is_stopping()) return;
+        if (result.has_error())
+            log_.log(
+                LogLevel::error, "cluster: {}: {}", directory.string(), result.error().message);
+        const JobResult ended{result.has_value(), has_mark(directory, SetAsideMark::incomplete)};
+        thread_.loop().post([done, ended] { done(ended); });
+    });
 }
 
 bool MemberReplacement::store(AdminRequest request) {
-    const auto stored = std::make_shared<std::promise<bool>>();
-    std::future<bool> reply = stored->get_future();
     auto shared = std::make_shared<AdminRequest>(std::move(request));
-    thread_.loop().post([this, stored, shared] {
-        thread_.administer(std::move(*shared), [stored](const AdminReply& answer) {
+    return jobs_.ask([this, shared](const BackgroundJobs::Reply& reply) {
+        thread_.administer(std::move(*shared), [reply](const AdminReply& answer) {
             // The messages of an exchange that has been deleted meanwhile are not needed.
-            stored->set_value(
+            reply(
                 answer.outcome == AdminOutcome::done || answer.outcome == AdminOutcome::not_found);
         });
     });
-    // A core that has stopped never replies.
-    while (reply.wait_for(std::chrono::milliseconds(100)) != std::future_status::ready)
-        if (stopping_) return false;
-    return reply.get();
 }
 
 void MemberReplacement::rescue(
@@ -168,7 +152,7 @@ void MemberReplacement::discard_messages(const Path& directory, JobDone done) {
 }
 
 void MemberReplacement::delete_directory(const Path& directory) {
-    threads_.push_back(named_thread("set-aside", [this, directory] {
+    jobs_.start("set-aside", [this, directory] {
         const Result<void> deleted = delete_set_aside(directory);
         log_.log(
             deleted.has_error() ? LogLevel::warning : LogLevel::info,
@@ -176,7 +160,7 @@ void MemberReplacement::delete_directory(const Path& directory) {
             directory.string(),
             deleted.has_error() ? "cannot be deleted: " + deleted.error().message
                                 : std::string("is deleted"));
-    }));
+    });
 }
 
 void MemberReplacement::mark_as_kept(const Path& directory) {

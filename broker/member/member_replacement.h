@@ -6,12 +6,11 @@
 #include "broker/member/cluster_server.h"
 #include "broker/member/repair_process.h"
 #include "broker/net/lanes/core_thread.h"
+#include "broker/node/background_jobs.h"
 #include "broker/node/set_aside.h"
 
-#include <atomic>
 #include <functional>
 #include <string>
-#include <thread>
 #include <vector>
 
 namespace lvt::broker {
@@ -23,7 +22,6 @@ public:
     MemberReplacement(
         const std::filesystem::path& data_dir, const Core& core, CoreThread& thread,
         ClusterServer& cluster, LogSink& log);
-    ~MemberReplacement();
     MemberReplacement(const MemberReplacement&) = delete;
     MemberReplacement& operator=(const MemberReplacement&) = delete;
 
@@ -59,8 +57,8 @@ private:
     ClusterServer& cluster_;
     LogSink& log_;
     RepairProcess process_;
-    std::atomic<bool> stopping_{false};
-    std::vector<std::thread> threads_;
+    /// The jobs use the members above.
+    BackgroundJobs jobs_{thread_.loop()};
 };
 
 }  // namespace lvt::broker
