@@ -62,7 +62,8 @@ void Formation::tick(std::uint64_t now_ms) {
         next_tick_ms_ = std::numeric_limits<std::uint64_t>::max();
         return;
     }
-    if (!node_.options.alone && !join_at_) {
+    const bool uses_discovery = !node_.options.alone && !join_at_;
+    if (uses_discovery) {
         // A member asks once, for whom it may have missed, and when it is alone, for better addresses.
         const bool lonely = !node_.state.cluster || !peers_.has_list() ||
                             (node_.state.book.size() > 1 &&
@@ -73,7 +74,9 @@ void Formation::tick(std::uint64_t now_ms) {
     }
     if (now_ms >= next_hello_ms_) say_hello();
     if (!node_.state.cluster) seek_cluster();
-    next_tick_ms_ = std::min(next_hello_ms_, listings_.due_ms().value_or(next_hello_ms_));
+    next_tick_ms_ = next_hello_ms_;
+    if (uses_discovery)
+        next_tick_ms_ = std::min(next_tick_ms_, listings_.due_ms().value_or(next_tick_ms_));
     if (!node_.state.cluster) next_tick_ms_ = std::min(next_tick_ms_, now_ms + 100);
 }
 

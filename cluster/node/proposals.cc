@@ -51,6 +51,8 @@ void Proposals::committed(const ProposedCommand& proposal) {
 
 std::vector<Bytes> Proposals::due(std::uint64_t now_ms, NodeId leader, Term term) {
     std::vector<Bytes> out;
+    // The next leader gets all again, and nothing is due until there is one.
+    if (leader.value() == 0) sent_ = 0;
     if (leader.value() == 0 || waiting_.empty()) return out;
     if (std::exchange(progressed_, false)) repeat_ms_ = now_ms + kRepeatMs;
     const bool again = leader != leader_ || term != term_ || (sent_ > 0 && now_ms >= repeat_ms_);

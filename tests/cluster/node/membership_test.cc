@@ -127,6 +127,15 @@ TEST(Proposals, GoOnceToALeaderAndAgainWhereNothingComesBack) {
     EXPECT_TRUE(proposals.due(9000, NodeId{3}, Term{3}).empty());
 }
 
+TEST(Proposals, HaveNoDeadlineWithoutALeader) {
+    Proposals proposals(NodeId{1}, 5);
+    proposals.add(1, "a");
+    EXPECT_EQ(proposals.due(0, NodeId{2}, Term{1}).size(), 1u);
+    EXPECT_TRUE(proposals.due(2 * Proposals::kRepeatMs, NodeId{}, Term{1}).empty());
+    EXPECT_GT(proposals.deadline_ms(), 100 * Proposals::kRepeatMs);
+    EXPECT_EQ(proposals.due(3 * Proposals::kRepeatMs, NodeId{2}, Term{1}).size(), 1u);
+}
+
 TEST(Proposals, WhatComesWithoutTheOneBeforeGoesAgainWithIt) {
     using Numbers = std::vector<std::uint64_t>;
     Proposals proposals(NodeId{1}, 5);
