@@ -45,8 +45,12 @@ ReplicaGuard::Shards as_reported(ReplicaGuard::Shards shards, const std::vector<
     return shards;
 }
 
-/// Repairs take turns, but one that has run out of space may be waiting for the next.
-bool is_repairing(const ToldFacts& facts) { return facts.is_copying && !facts.disk_alarm; }
+/// Repairs take turns, but one that has run out of space may be waiting for the next. A member
+/// without valid definitions has no streams, so its copy never ends.
+bool is_repairing(const ToldFacts& facts) {
+    return facts.is_copying && !facts.disk_alarm &&
+           !lists(facts.diverged_shards, ReplicaGuard::kDefinitions);
+}
 
 /// Returns true if the peer leaves, or may leave, unless a member with a lower ID does.
 bool claims_turn(const ToldFacts& facts) {

@@ -115,6 +115,17 @@ TEST(ReplicaGuard, ARepairWithoutSpaceHoldsUpOnlyTheShardsThatItHasNotCopied) {
     EXPECT_TRUE(guard.can_be_replaced({copying, sound_peer(3)}, shards));
 }
 
+TEST(ReplicaGuard, NobodyWaitsForTheCopyOfAMemberWithoutValidDefinitions) {
+    ReplicaGuard damaged(NodeId{1}, 1, 0);
+    damaged.note_diverged(ReplicaGuard::kDefinitions);
+    damaged.note_damage("the definitions have diverged", {});
+    PeerFacts stuck = reporting(1, damaged, 0);
+    stuck.facts->is_copying = true;
+    EXPECT_EQ(
+        ReplicaGuard(NodeId{2}, 1, 0).find_dispensable({stuck, sound_peer(3)}, {}),
+        std::vector<std::uint64_t>{1});
+}
+
 TEST(ReplicaGuard, AMemberWithOutdatedDefinitionsLeavesWhenItsPeersHaveReplacedALostReplica) {
     const ReplicaGuard::Shards outdated{{NodeId{9}, shard_of({1, 2, 3})}};
     ReplicaGuard damaged(NodeId{1}, 1, 0);
