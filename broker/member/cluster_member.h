@@ -76,7 +76,7 @@ private:
 
     // cluster_member_health.cc has the rest.
     /// Ends this member, so that the next start sets its data aside. Any thread may call it.
-    void rejoin(const std::string& reason);
+    void rejoin(const std::string& reason, bool is_incomplete = false);
     /// Returns true if the member is about to be replaced.
     bool check_data();
     void hand_over_shards(const std::vector<PeerFacts>& peers);

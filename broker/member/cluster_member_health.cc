@@ -36,9 +36,9 @@ std::string cluster_obstacle(const ClusterStatus& cluster, const Topology& topol
 
 }  // namespace
 
-void ClusterMember::rejoin(const std::string& reason) {
+void ClusterMember::rejoin(const std::string& reason, bool is_incomplete) {
     if (rejoins_.exchange(true)) return;
-    if (const Result<void> marked = request_set_aside(node_.config.data_dir, reason);
+    if (const Result<void> marked = request_set_aside(node_.config.data_dir, reason, is_incomplete);
         marked.has_error())
         return node_.fail(marked.error());
     if (node_.options.on_rejoin_requested) return node_.options.on_rejoin_requested();
@@ -61,7 +61,8 @@ bool ClusterMember::check_data() {
         guard_->note_rolled_back(findings.rolled_back[rollbacks_seen_], peers);
     // Another leader exists only if the cluster has grown since this data was copied.
     if (status.has_diverged && peers.empty()) {
-        rejoin(kDivergedDefinitions);
+        // No other node has the messages that this one has confirmed alone.
+        rejoin(kDivergedDefinitions, core_.counters().disk_writes > 0);
         return true;
     }
     // A smaller cluster has no majority without this node, and cannot replace it.

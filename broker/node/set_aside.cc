@@ -150,7 +150,8 @@ Result<void> repair_at_start(
     return storage::PosixFs().remove(format);
 }
 
-Result<void> request_set_aside(const std::filesystem::path& data_dir, std::string_view reason) {
+Result<void> request_set_aside(
+    const std::filesystem::path& data_dir, std::string_view reason, bool is_incomplete) {
     const auto state = load_member(data_dir);
     if (state.has_error()) return state.error();
     if (!*state) return Error{ErrorKind::corrupt, std::string(reason)};
@@ -158,6 +159,7 @@ Result<void> request_set_aside(const std::filesystem::path& data_dir, std::strin
     const std::filesystem::path target = set_aside_directory(data_dir, (*state)->id);
     LVT_TRY(files.make_directory(target));
     (void)storage::store_file(files, target / kReasonFile, reason);
+    if (is_incomplete) LVT_TRY(put_mark(target, SetAsideMark::incomplete));
     return files.sync_directory(data_dir);
 }
 

@@ -47,9 +47,10 @@ void remove_mark(const std::filesystem::path& directory, SetAsideMark mark);
 [[nodiscard]] Result<void> repair_at_start(
     const std::filesystem::path& data_dir, const Error& damage, LogSink& log);
 
-/// Makes the next start set the data aside. The store may still be open.
+/// Makes the next start set the data aside. The store may still be open. If the repair cannot save
+/// all confirmed messages, `is_incomplete` keeps the data until an operator gives it up.
 [[nodiscard]] Result<void> request_set_aside(
-    const std::filesystem::path& data_dir, std::string_view reason);
+    const std::filesystem::path& data_dir, std::string_view reason, bool is_incomplete = false);
 
 /// Sets the data aside if that was requested or interrupted. It also does so if the operator has
 /// permitted the loss of data, because a replica with a hole would lose messages as a leader. A
