@@ -266,6 +266,7 @@ TurnOutput& CoreState::end_turn(Time now) {
     if (core_.clustered()) {
         changes_.answer_applied();
         answers_.answer_gone();
+        mover_.follow_topology();
     }
     core_.client_work.begin_turn();
     if (administration_.is_importing()) administration_.resume();

@@ -29,8 +29,11 @@ std::uint64_t count_messages(const QueueEntry& entry) {
     const Queue* const queue = entry.here.get();
     if (!queue) return stored;
     const std::uint64_t delayed = queue->delayed ? queue->delayed->size() : 0;
-    const std::uint64_t held = queue->order.ready() + queue->unacked + delayed;
-    // That lacks the messages of streams and tables, and delayed ones on their way to another node.
+    const std::uint64_t dead =
+        queue->pending_dead_letters ? queue->pending_dead_letters->size() : 0;
+    const std::uint64_t held =
+        queue->order.ready() + queue->unacked + delayed + dead + queue->in_transit;
+    // That lacks the messages of streams and tables, and some of a delay queue that is at work.
     const bool has_more =
         queue->stream || queue->table || (queue->delayed && !queue->delayed->is_idle());
     return has_more ? std::max(held, stored) : held;

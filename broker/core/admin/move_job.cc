@@ -134,7 +134,7 @@ void MoveJob::move(Queue& queue, const QueuedMessage& entry, Take&& take) {
             return leave(fmt::format("queue '{}' is full", to->name));
         copy = request_.to == MoveMessages::To::where_it_died
                    ? as_before_death(core_.pool, *message)
-                   : copy_of(core_.pool, *message);
+                   : moved_copy(core_.pool, *message);
         copy.mutable_get()->set_provenance(Provenance::moved);
         if (old_leader_may_drop(core_, *to, *copy))
             return leave(fmt::format(

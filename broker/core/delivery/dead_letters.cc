@@ -180,6 +180,8 @@ RemoteMoves DeadLetters::put(
             if (enqueued.is_in(target)) arrivals->arrived.push_back(target->uid);
         arrivals->misses |=
             !enqueued.rejected_by.empty() || (arrivals->arrived.empty() && route.elsewhere.empty());
+    } else if (!is_adding_rejected_) {
+        add_rejected(enqueued);
     } else if (core_.observer) {
         for (const Queue* const full : enqueued.rejected_by)
             core_.observer->on_refused(full->entry, *message, "maxlen");
@@ -226,8 +228,10 @@ void DeadLetters::add_rejected(const Enqueued& enqueued) {
         count_death(core_.stats, *queue, DeathReason::maxlen);
         if (core_.observer)
             core_.observer->on_discarded(queue->entry, *enqueued.rejected, DeathReason::maxlen);
-        (void)mover_.move(
-            dead_letter(*queue, *enqueued.rejected, DeathReason::maxlen, nullptr), *queue, 0, {});
+        is_adding_rejected_ = true;
+        RemoteMoves moves = dead_letter(*queue, *enqueued.rejected, DeathReason::maxlen, nullptr);
+        is_adding_rejected_ = false;
+        (void)mover_.move(std::move(moves), *queue, 0, {});
     }
 }
 

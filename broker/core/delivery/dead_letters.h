@@ -76,6 +76,9 @@ private:
     CoreContext& core_;
     Enqueuer& enqueuer_;
     MessageMover& mover_;
+    /// The dead letter of a rejected message is not dead-lettered again by another full queue.
+    /// Queues that share an exchange would multiply it without end.
+    bool is_adding_rejected_ = false;
 };
 
 }  // namespace lvt::broker

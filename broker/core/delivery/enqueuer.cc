@@ -48,12 +48,11 @@ Enqueued Enqueuer::enqueue(
             (screening.verdict == Screening::Verdict::no_memory && origin == Origin::publisher) ||
             (queue->refuses_when_full && queue != exempt && refusing_.refuses(*queue, *message))) {
             result.rejected_by.push_back(queue);
-            result.is_refused |=
-                !mark.ignores_full_subscribers || !is_subscriber_queue(queue->entry);
         } else if (screening.key) {
             keys.emplace_back(queue, *screening.key);
         }
     }
+    result.is_refused = mark.is_refused_by(result.rejected_by);
     Placement placement(core_.commits);
     auto skipped = repeating.begin();
     for (Queue* const queue : queues) {

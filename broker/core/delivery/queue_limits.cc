@@ -53,7 +53,9 @@ bool over_length(const Queue& queue, std::uint64_t messages = 0, std::uint64_t b
 }
 
 /// Returns true if no more dead letters can be held. Expired messages then stay in the queue.
-bool keeps_too_many(const Queue& queue) {
+bool keeps_too_many(const Queue& queue, bool is_for_get = false) {
+    // A client must not get an expired message because another node is slow.
+    if (!queue.has_room_in_transit() && queue.consumers.empty() && !is_for_get) return true;
     return queue.pending_dead_letters && queue.pending_dead_letters->is_full();
 }
 
@@ -143,13 +145,14 @@ void QueueLimits::arm(Queue& queue, Milliseconds when) {
     timers_.emplace(when, queue.uid);
 }
 
-void QueueLimits::drop_expired(Queue& queue, std::uint64_t now_ms, std::uint64_t grace_ms) {
+void QueueLimits::drop_expired(
+    Queue& queue, std::uint64_t now_ms, std::uint64_t grace_ms, bool is_for_get) {
     if (awaits_claims(queue, core_.now.monotonic)) return;
     const auto expired = [&](const QueuedMessage& entry) {
         const auto end = expiry_of(*entry.message, queue);
         return end && *end + (entry.delivered ? 0 : grace_ms) <= now_ms;
     };
-    while (!core_.work.is_over() && !keeps_too_many(queue)) {
+    while (!core_.work.is_over() && !keeps_too_many(queue, is_for_get)) {
         auto entry = queue.order.take_first(expired);
         if (!entry) break;
         dead_letters_.discard(queue, std::move(*entry), DeathReason::expired);

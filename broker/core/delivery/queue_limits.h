@@ -39,8 +39,10 @@ public:
     /// once neither expires nor overflows. Returns false if the turn has run out of time.
     bool end_turn(Queue& queue);
     /// Drops the messages at the head of each priority that have expired by `now_ms`. A message
-    /// that was never delivered may stay `grace_ms` longer.
-    void drop_expired(Queue& queue, std::uint64_t now_ms, std::uint64_t grace_ms = 0);
+    /// that was never delivered may stay `grace_ms` longer. With `is_for_get`, it does not wait for
+    /// room in transit.
+    void drop_expired(
+        Queue& queue, std::uint64_t now_ms, std::uint64_t grace_ms = 0, bool is_for_get = false);
     /// Returns false if the message would make the queue exceed a length limit.
     bool has_room_for(const Queue& queue, const Message& message) const;
     /// Reserves the unacknowledged messages of a consumer that comes from the previous leader.

@@ -36,19 +36,26 @@ void mark_publish(CoreContext& core, const Route& route, MessagePtr& message) {
     // A node of an earlier version would show the header to its clients.
     if (route.empty() || message->hides_bcc() || !core.topology.supports(FeatureLevel::v0_5))
         return;
-    const bool ignores_full = route.size() > 1;
     const amqp::TableView headers = header_view(*message);
     // A single node commits a message with its packet ID, so only a rejection causes a repeat there.
     const auto has_filter = [](const Queue* queue) { return queue->duplicates != nullptr; };
     const bool may_repeat =
         repeatable_id(headers) != 0 && (core.clustered() || headers.find(kRetainHeader) ||
                                         std::ranges::any_of(route.queues, has_filter));
-    if (!may_repeat && !(ignores_full && has_rejecting_queue(route))) return;
+    if (!may_repeat && !(route.size() > 1 && has_rejecting_queue(route))) return;
     amqp::Table marked = headers_as_seen(*message);
-    marked.add_bool(ShortView::asserted(kPublishMark), ignores_full);
+    marked.add_long(ShortView::asserted(kPublishMark), static_cast<std::int32_t>(route.size()));
     amqp::PropertiesBuilder properties{amqp::Properties(message->properties())};
     message = with_properties(core.pool, *message, properties.set_headers(marked).build());
     message.mutable_get()->hide_bcc();
+}
+
+bool PublishMark::is_refused_by(std::span<Queue* const> rejecting) const {
+    const auto is_subscribers = [](const Queue* queue) {
+        return is_subscriber_queue(queue->entry);
+    };
+    return !rejecting.empty() &&
+           (rejecting.size() >= queues || !std::ranges::all_of(rejecting, is_subscribers));
 }
 
 PublishMark mark_of(const Message& message) {
@@ -56,7 +63,7 @@ PublishMark mark_of(const Message& message) {
     const amqp::TableView headers = header_view(message);
     const auto mark = headers.find(kPublishMark);
     if (!mark) return {};
-    PublishMark out{std::nullopt, mark->boolean().value_or(false)};
+    PublishMark out{std::nullopt, static_cast<std::size_t>(mark->integer().value_or(0))};
     if (const std::uint64_t id = repeatable_id(headers))
         out.identity = DeduplicationKey{id & DeduplicationId::kFirstWordMask, id};
     return out;

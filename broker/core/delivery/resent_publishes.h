@@ -2,8 +2,8 @@
 //
 // - The queue of an MQTT subscriber remembers the identities of recent messages of QoS 2, and drops
 //   a repeat. An identity shares its message's commit, as any deduplication ID does.
-// - If that queue is full, the publish is rejected only if the message has no other queue. The
-//   other queues would otherwise get it again with each attempt.
+// - If that queue is full, the publish is rejected only if all other queues of the message reject
+//   it too. They would otherwise get it again with each attempt.
 //
 // The queue may be at another node, so the publisher's node marks the message with a hidden header.
 // A client that consumes the message and publishes it again has no such mark.
@@ -15,8 +15,11 @@ namespace lvt::broker {
 
 struct PublishMark {
     std::optional<DeduplicationKey> identity;
-    /// The full queue of a subscriber does not reject the publish.
-    bool ignores_full_subscribers = false;
+    /// The message has this many queues on all nodes.
+    std::size_t queues = 0;
+
+    /// Returns true if the publish fails because these queues have rejected the message.
+    bool is_refused_by(std::span<Queue* const> rejecting) const;
 };
 
 /// Replaces the message of an MQTT client by a marked copy, if one of the rules can concern it.

@@ -300,6 +300,17 @@ MessagePtr as_before_death(MessagePool& pool, const Message& message) {
     return out;
 }
 
+MessagePtr moved_copy(MessagePool& pool, const Message& message) {
+    if (!last_death(message)) return copy_of(pool, message);
+    const Properties properties(message.properties());
+    amqp::PropertiesBuilder changed{properties};
+    changed.set_headers(with_cycle_check_reset(TableView(*properties.headers())));
+    MessagePtr out = with_properties(pool, message, changed.build());
+    out.mutable_get()->set_published_at_ms(message.published_at_ms());
+    out.mutable_get()->hide_bcc();
+    return out;
+}
+
 Table with_cycle_check_reset(TableView headers) {
     Table out;
     for (const auto& [name, value] : headers) {

@@ -72,6 +72,8 @@ std::optional<Bytes> last_death_queue(const Message& message);
 /// Returns a dead letter with the exchange and routing key that it had in the queue that
 /// dead-lettered it last. It may be dead-lettered there again.
 MessagePtr as_before_death(MessagePool& pool, const Message& message);
+/// Returns the copy of a message that an operator moves. Its deaths so far form no cycle.
+MessagePtr moved_copy(MessagePool& pool, const Message& message);
 
 /// Returns the headers for a message that a client publishes with an existing x-death. They are
 /// marked so that forms_cycle() ignores those deaths.

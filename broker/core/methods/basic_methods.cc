@@ -445,7 +445,7 @@ void BasicMethods::deliver_to_get(ChannelState& channel, Queue& queue, bool no_a
                       ? with_delivery_count(core_.pool, *entry.message, entry.delivery_count)
                       : as_seen(core_.pool, entry.message);
     if (queue.needs_limit_checks) {
-        queue_limits_.drop_expired(queue, core_.wall_ms());
+        queue_limits_.drop_expired(queue, core_.wall_ms(), 0, true);
         // The new first message has its own expiry time, or is still on disk.
         core_.list_to_run(queue);
     }

@@ -47,6 +47,8 @@ void Publishing::publish(ChannelState& channel, Publish& command) {
     if (is_table_write) [[unlikely]]
         return write_table(channel, command);
     if (channel.session->is_mover) [[unlikely]] {
+        if (channel.session->moves_in() && last_death_queue(*command.message))
+            command.message = moved_copy(core_.pool, *command.message);
         command.message.mutable_get()->set_provenance(Provenance::moved);
         if (channel.session->moves_in()) return import_message(channel, command);
     }

@@ -60,6 +60,10 @@ bool route_at_commit(
 
 bool commits_wholly(const ChannelState& channel) { return channel.session->traits.commits_wholly; }
 
+bool may_reject(const QueueEntry& queue) {
+    return queue.settings.has_length_limit() && queue.settings.overflow != Overflow::drop_head;
+}
+
 /// Returns the queue of a delivery, or an empty ID if the channel does not hold it.
 storage::QueueUid source_of(ChannelState& channel, ConsumerSlot slot, DeliveryIndex index) {
     if (Consumer* const holder = channel.consumer(slot)) {
@@ -145,10 +149,8 @@ Transactions::Forecast Transactions::forecast(ChannelState& channel) {
                 return Forecast::refused;
         }
         for (const QueueEntry* const queue : route.elsewhere) {
-            const bool rejects = queue->settings.has_length_limit() &&
-                                 queue->settings.overflow != Overflow::drop_head;
             // An unreplicated queue also refuses while its node is unreachable.
-            if (rejects || !queue->replicated) result = Forecast::decided_elsewhere;
+            if (may_reject(*queue) || !queue->replicated) result = Forecast::decided_elsewhere;
         }
     }
     return result;
@@ -168,6 +170,7 @@ bool Transactions::may_fail_in_part(ChannelState& channel) {
         for (const Queue* const queue : route.queues)
             if (queue->persistent) logs.emplace(queue->entry.replicated, queue->entry.home);
         for (const QueueEntry* const queue : route.elsewhere) {
+            if (may_reject(*queue)) return true;
             if (!queue->persistent) continue;
             logs.emplace(queue->replicated, queue->home);
             misses_node |= !queue->replicated && !peers_.reachable_home(*queue);
@@ -236,7 +239,7 @@ void Transactions::commit(ChannelState& channel) {
     if ((in_turns && !begin_turns(channel)) || !publish(channel, in_turns))
         return sessions_.park(channel, perform_again(channel, amqp::TxCommit{}), ParkReason::turn);
     const Transaction done = finish(channel);
-    // As in RabbitMQ, a full queue that rejects publishes fails the commit after the rest is done.
+    // As in RabbitMQ, a full queue fails the commit after the other publishes are done.
     if (done.refused) return refuse(channel);
     const RemoteWaitPtr& elsewhere = done.answers;
     ack_barriers_.ask(channel, elsewhere);
@@ -306,8 +309,8 @@ bool Transactions::publish(ChannelState& channel, bool in_turns) {
 
 Transaction Transactions::finish(ChannelState& channel) {
     Transaction transaction = std::exchange(channel.transaction, {});
-    // No forecast is certain, so the client keeps its deliveries after any refusal.
-    if (transaction.refused && commits_wholly(channel)) transaction.settles.clear();
+    // An acknowledged job would be lost together with its result.
+    if (transaction.refused) transaction.settles.clear();
     if (!transaction.publishes.empty() && !transaction.settles.empty()) announce(channel);
     for (const Settle& command : transaction.settles) acks_.settle(channel, command);
     if (!transaction.under_way) return transaction;

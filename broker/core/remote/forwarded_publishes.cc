@@ -66,16 +66,15 @@ ForwardedPublishes::Published ForwardedPublishes::publish(
     if (!shards_.is_news(item.shard, from, item.mark, core_.commits.messages_added()) &&
         !writes_table(core_.topology, item)) {
         // The log does not record whether a full queue rejected the original.
-        const bool ignores_full = mark_of(*item.message).ignores_full_subscribers;
-        const auto may_have_refused = [&](storage::QueueUid uid) {
-            const Queue* const queue = core_.topology.find_queue(uid);
-            if (!queue) return false;
-            if (ignores_full && is_subscriber_queue(queue->entry)) return false;
-            if (queue->refuses_when_full && may_have_been_full(*queue)) return true;
+        std::vector<Queue*> may_have_rejected;
+        for (const storage::QueueUid uid : item.queues) {
+            Queue* const queue = core_.topology.find_queue(uid);
             // An ID that the queue does not know may have found no memory.
-            return queue->duplicates && may_lack_memory(core_, *queue, *item.message);
-        };
-        return {std::ranges::any_of(item.queues, may_have_refused), true};
+            if (queue && ((queue->refuses_when_full && may_have_been_full(*queue)) ||
+                          (queue->duplicates && may_lack_memory(core_, *queue, *item.message))))
+                may_have_rejected.push_back(queue);
+        }
+        return {mark_of(*item.message).is_refused_by(may_have_rejected), true};
     }
     MessagePtr message = item.message;
     message.mutable_get()->set_published_at_ms(core_.wall_ms());

@@ -20,10 +20,21 @@ bool RemoteMover::move(
         original = std::make_shared<RemoteMove::Original>();
         *original = {from.uid, seq, message, moves.size()};
     }
+    // All moves have the same original.
+    const auto& common = original ? original : moves.begin()->second.original;
+    Queue* const source = common ? core_.topology.find_queue(common->queue) : nullptr;
+    // A queue that limits its own messages in transit loses none of them.
+    const bool is_paced = source && (source->delayed || source->has_room_in_transit());
+    if (source) {
+        ++source->in_transit;
+        source->in_transit_bytes += common->message->charge();
+    }
     for (auto& [home, move] : moves) {
         if (original) move.original = original;
         if (move.original) move.original->began = core_.commits.ticket();
-        move_to(home, std::move(move));
+        move.refused =
+            !is_paced && home != core_.node.id && peers_.of(home).moves_bytes > kPeerMovesBytesMax;
+        move.refused ? settle_move(move) : move_to(home, std::move(move));
     }
     return true;
 }
@@ -72,20 +83,34 @@ void RemoteMover::send_move(RemoteNode& peer, RemoteMove move) {
 }
 
 void RemoteMover::keep_move(RemoteNode& peer, RemoteMove move) {
-    // A delay queue limits its own messages in transit, and none of them may be lost.
-    const Queue* const from =
-        move.original ? core_.topology.find_queue(move.original->queue) : nullptr;
-    if (peer.moves_bytes > kPeerMovesBytesMax && !(from && from->delayed)) {
-        move.refused = true;
-        return settle_move(move);
-    }
     peer.moves_bytes += move.copy->charge();
+    awaited_queues_[peer.id].insert(move.queues.begin(), move.queues.end());
     peer.moves.push_back(std::move(move));
 }
 
 void RemoteMover::send_moves(RemoteNode& peer) {
     peer.moves_bytes = 0;
+    awaited_queues_.erase(peer.id);
     for (RemoteMove& move : std::exchange(peer.moves, {})) send_move(peer, std::move(move));
+}
+
+void RemoteMover::forward_waiting(RemoteNode& peer) {
+    peer.moves_bytes = 0;
+    awaited_queues_.erase(peer.id);
+    for (RemoteMove& move : std::exchange(peer.moves, {})) forward_move(std::move(move));
+}
+
+void RemoteMover::follow_topology() {
+    if (std::exchange(topology_epoch_, core_.topology.epoch()) == core_.topology.epoch()) return;
+    std::vector<cluster::NodeId> outdated;
+    for (const auto& [node, queues] : awaited_queues_) {
+        const auto is_elsewhere = [this, at = node](storage::QueueUid uid) {
+            const QueueEntry* const queue = core_.topology.find_entry(uid);
+            return !queue || queue->destination() != at;
+        };
+        if (std::ranges::any_of(queues, is_elsewhere)) outdated.push_back(node);
+    }
+    for (const cluster::NodeId node : outdated) forward_waiting(peers_.of(node));
 }
 
 void RemoteMover::forward_moves(cluster::NodeId shard) {
@@ -99,9 +124,7 @@ void RemoteMover::forward_moves(cluster::NodeId shard) {
                 std::ranges::copy_if(move->queues, std::back_inserter(move->unserved), is_of_shard);
         }
     }
-    RemoteNode& waiting = peers_.of(shard);
-    waiting.moves_bytes = 0;
-    for (RemoteMove& move : std::exchange(waiting.moves, {})) forward_move(std::move(move));
+    forward_waiting(peers_.of(shard));
 }
 
 void RemoteMover::forward_move(RemoteMove move) {
@@ -134,6 +157,10 @@ void RemoteMover::settle_move(const RemoteMove& move) {
     Queue* const queue = core_.topology.find_queue(original.queue);
     // A queue that was rebuilt meanwhile has the message again, or another one with its seq.
     if (!queue || original.began.value() < queue->served_since) return;
+    if (!queue->has_room_in_transit()) core_.list_to_run(*queue);
+    queue->in_transit -= std::min(queue->in_transit, 1U);
+    queue->in_transit_bytes -=
+        std::min<std::uint64_t>(queue->in_transit_bytes, original.message->charge());
     if (queue->delayed) {
         queue->delayed->end_transit(*original.message);
         core_.list_to_run(*queue);

@@ -10,6 +10,7 @@
 
 #include <deque>
 #include <map>
+#include <set>
 
 namespace lvt::broker {
 
@@ -32,6 +33,8 @@ public:
     /// Redirects the shard's moves after its leader has changed. The previous leader may reject a
     /// pending move only because it has lost the shard.
     void forward_moves(cluster::NodeId shard);
+    /// Redirects the waiting moves whose queues were deleted or have a new home, as after a repair.
+    void follow_topology();
     /// Sends the move to the current nodes of its queues. It waits for those that are unreachable.
     void forward_move(RemoteMove move);
     /// Handles the answer to a move. A rejection by a full queue is final. If the queue's leader
@@ -47,6 +50,7 @@ private:
     void move_to(cluster::NodeId node, RemoteMove move);
     void send_move(RemoteNode& peer, RemoteMove move);
     void keep_move(RemoteNode& peer, RemoteMove move);
+    void forward_waiting(RemoteNode& peer);
     void settle_move(const RemoteMove& move);
 
     CoreContext& core_;
@@ -55,6 +59,9 @@ private:
     ForwardedPublishes& forwarded_publishes_;
     /// The moves to queues of this node that are not committed yet.
     std::deque<RemoteMove> moved_here_;
+    /// It has each node or shard for which moves wait, with the queues of those moves.
+    std::map<cluster::NodeId, std::set<storage::QueueUid>> awaited_queues_;
+    std::uint64_t topology_epoch_ = 0;
 };
 
 }  // namespace lvt::broker

@@ -137,6 +137,14 @@ class ExactlyOnce(MqttCase):
         writer.send(writer.publish_bytes(Message("only", "kept by its publisher", 1, False, 1)))
         self.is_closed(writer)
 
+    def test_a_message_is_rejected_if_the_queues_of_all_its_subscribers_are_full(self):
+        for name in ("full-1", "full-2"):
+            absent = self.client(name, properties=LASTING)
+            absent.subscribe({"both": 1})
+            self.disconnect(absent)
+        self.done(201, "PUT", "/policies/%2F/full", {"pattern": "full-", "definition": self.FULL})
+        self.assertEqual(0x83, self.publish(self.reader, "both"))
+
     def test_a_rejected_packet_is_not_repeated_to_the_subscribers(self):
         channel = self.connect().channel()
         channel.queue_declare("full", arguments={"x-" + k: v for k, v in self.FULL.items()})

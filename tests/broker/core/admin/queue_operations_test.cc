@@ -290,6 +290,38 @@ TEST_P(QueueOperations, StaysWhereTheTargetIsFullMissingOrForbidden) {
     EXPECT_EQ(drain("q"), numbers(2, 5));
 }
 
+TEST_P(QueueOperations, AMovedDeadLetterMayDieInTheSameQueuesAgain) {
+    declare("dead");
+    for (const auto& [queue, next] : {std::pair("second", "dead"), std::pair("first", "second")}) {
+        amqp::Table arguments;
+        arguments.add_long("x-message-ttl", 10);
+        arguments.add_string("x-dead-letter-exchange", "");
+        arguments.add_string("x-dead-letter-routing-key", next);
+        declare(queue, arguments);
+    }
+    fill("first", 3);
+    for (int round = 0; round < 2; ++round) {
+        for (int step = 0; step < 5; ++step) broker_.advance(Milliseconds{100});
+        EXPECT_EQ(ready("dead"), 3u);
+        EXPECT_EQ(move("dead", To::queue, "first").outcome, AdminOutcome::done);
+    }
+}
+
+TEST_P(QueueOperations, AFullQueueDeadLettersADeadLetterThatItRejects) {
+    declare("last");
+    amqp::Table full;
+    full.add_long("x-max-length", 0).add_string("x-overflow", "reject-publish-dlx");
+    full.add_string("x-dead-letter-exchange", "").add_string("x-dead-letter-routing-key", "last");
+    declare("full", full);
+    amqp::Table brief;
+    brief.add_long("x-message-ttl", 10);
+    brief.add_string("x-dead-letter-exchange", "").add_string("x-dead-letter-routing-key", "full");
+    declare("first", brief);
+    fill("first", 3);
+    for (int step = 0; step < 5; ++step) broker_.advance(Milliseconds{100});
+    EXPECT_EQ(drain("last"), numbers(0, 3));
+}
+
 TEST_P(QueueOperations, APausedQueueGivesNothingUntilItIsResumed) {
     declare("q");
     client_.consume(1, "q", true);

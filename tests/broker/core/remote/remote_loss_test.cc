@@ -30,6 +30,27 @@ TEST_P(RemoteLoss, NacksWhatIsRefusedThere) {
     EXPECT_EQ(cluster.node(0).queue("q").messages_ready, 5u);
 }
 
+TEST_P(RemoteLoss, AJobSurvivesIfAFullQueueRejectsItsResult) {
+    SimClient& home = cluster.client(0);
+    amqp::Table arguments;
+    arguments.add_long("x-max-length", 0);
+    arguments.add_string("x-overflow", "reject-publish");
+    declare(home, "results", arguments);
+    home.declare_queue(1, "jobs");
+    publish_numbers(home, "jobs", 0, 1);
+    for (const std::size_t node : {0, 1}) {
+        SimClient& worker = cluster.client(node);
+        worker.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+        ASSERT_TRUE(worker.get(1, "jobs", false).has_value());
+        worker.publish(1, "", "results", "result");
+        worker.ack(1, 1);
+        worker.call<amqp::ChannelClose>(1, amqp::TxCommit{});
+        worker.send(1, amqp::ChannelCloseOk{});
+        cluster.run();
+        EXPECT_EQ(cluster.node(0).queue("jobs").messages_ready, 1u) << node;
+    }
+}
+
 TEST_P(RemoteLoss, LostNodeCancelsNacksAndIsNotFound) {
     SimClient& home = cluster.client(0);
     SimClient& away = cluster.client(1);
@@ -183,6 +204,46 @@ TEST_P(RemoteLoss, DeadLettersGoElsewhere) {
     cluster.advance(Milliseconds(500));
     cluster.crash(0);
     EXPECT_EQ(cluster.node(0).queue("q").messages_ready, 0u);
+}
+
+TEST_P(RemoteLoss, MovedMessagesComeBackIfTheNodeOfTheirTargetIsForgotten) {
+    SimClient& home = cluster.client(0);
+    cluster.client(1).declare_queue(1, "target");
+    declare(home, "q", {});
+    publish_numbers(home, "q", 0, 3);
+    cluster.run();
+    cluster.node(1).set_auto_sync(false);
+    MoveMessages request;
+    request.vhost = "/";
+    request.queue = "q";
+    request.target = "target";
+    cluster.node(0).begin(std::move(request));
+    cluster.run();
+    cluster.cut(0, 1);
+    EXPECT_EQ(cluster.node(0).queue("q").messages_ready, 0u);
+    amqp::QueueDelete if_empty;
+    if_empty.queue = "q";
+    if_empty.if_empty = true;
+    home.call<amqp::ChannelClose>(1, if_empty);
+    cluster.node(0).begin(ChangeDefinitions{{ForgetNode{cluster::NodeId(2)}}, {}});
+    cluster.run();
+    EXPECT_EQ(cluster.node(0).queue("q").messages_ready, 3u);
+}
+
+TEST_P(RemoteLoss, ExpiredMessagesStayInTheirQueueWhileTheirTargetIsDown) {
+    SimClient& home = cluster.client(0);
+    cluster.client(1).declare_queue(1, "dead");
+    amqp::Table arguments;
+    arguments.add_long("x-message-ttl", 50).add_string("x-dead-letter-exchange", "");
+    declare(home, "q", arguments.add_string("x-dead-letter-routing-key", "dead"));
+    cluster.cut(0, 1);
+    for (int i = 0; i < 30; ++i) home.publish(1, "", "q", Bytes(100'000, 'x'));
+    cluster.run();
+    cluster.advance(Milliseconds(200));
+    EXPECT_GT(cluster.node(0).queue("q").messages_ready, 15u);
+    cluster.join(0, 1);
+    cluster.advance(Milliseconds(200));
+    EXPECT_EQ(cluster.node(1).queue("dead").messages_ready, 30u);
 }
 
 TEST_P(RemoteLoss, DeadLettersOnTheirWaySurviveACrash) {
