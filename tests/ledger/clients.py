@@ -9,6 +9,8 @@ import mqtt_wire
 from ledger import Message
 
 BATCH = 5
+# So many messages follow each other without a pause when the event comes.
+BURST = 100
 
 
 class Reconnecting(threading.Thread):
@@ -20,11 +22,20 @@ class Reconnecting(threading.Thread):
         self.stopping = threading.Event()
         self.failures = []
         self.is_open = False
+        self._stepping, self._pausing = threading.Lock(), threading.Lock()
 
     def run(self):
         while not self.stopping.is_set():
+            with self._pausing:
+                self._stepping.acquire()
             self.attempt(self.step)
+            self._stepping.release()
         self.disconnect()
+
+    @contextlib.contextmanager
+    def paused(self):
+        with self._pausing, self._stepping:
+            yield
 
     def attempt(self, action):
         try:
@@ -63,6 +74,12 @@ class Publisher(Reconnecting):
         self.sends_duplicates = False
         self.batch = []
         self.confirmed = 0
+        self.hurries_until = 0
+
+    def burst(self):
+        """Returns when publishes are in flight nearly all the time."""
+        self.hurries_until = self.confirmed + BURST
+        time.sleep(0.025)
 
     def confirm(self, message):
         self.confirmed += not self.ledger.is_confirmed(message)
@@ -77,7 +94,8 @@ class Publisher(Reconnecting):
         if self.sends_duplicates:
             self.ledger.sent(self.batch[0])
             self.way.publish(self.target, self.batch[:1], self.confirm)
-        time.sleep(0.02)
+        if self.confirmed >= self.hurries_until:
+            time.sleep(0.02)
 
     def publish_now(self, target, count):
         """Returns the first `count` messages when they are confirmed. The thread must not run."""
@@ -89,17 +107,26 @@ class Publisher(Reconnecting):
 
 
 class Consumer(Reconnecting):
+    """It leaves its first deliveries unacknowledged and disconnects, as if it had crashed."""
+
     # Until it hurries, it is slower than the publisher, so that a backlog builds up.
     hurries = False
     received = 0
+    has_abandoned = False
 
     def step(self):
         asked_at = self.ledger.now()
         try:
             deliveries = self.way.receive()
-        except Exception:
-            self.ledger.in_doubt += self.way.loses_per_failure
+        except ConnectionRefusedError:
             raise
+        except Exception:
+            self.ledger.doubt(self.way.loses_per_failure)
+            raise
+        if deliveries and not self.has_abandoned and self.way.forget(deliveries):
+            # The ledger does not learn of these deliveries, so it expects them again.
+            self.has_abandoned = True
+            return self.disconnect()
         for delivery in deliveries:
             self.ledger.delivered(delivery, len(self.failures), asked_at)
         self.received += len(deliveries)

@@ -17,6 +17,8 @@ class Event:
     # What was not durable or replicated may be undone.
     is_failure = False
     needs_relays = False
+    # This is false if the machine can only imitate the event.
+    is_real = True
 
     def __init__(self, scenario):
         self.scenario = scenario
@@ -42,6 +44,17 @@ class Stop(Event):
     def end(self, node):
         code = node.stop()
         assert code == 0, f"node {node.name} has stopped with {code}"
+
+
+class RollingRestart(Stop):
+    """Each node stops in turn, while the others have all messages, so every leader changes."""
+
+    def happen(self, deployment, victim):
+        first = deployment.nodes.index(victim)
+        for node in deployment.nodes[first:] + deployment.nodes[:first]:
+            ctl(node, "await_online_quorum_plus_one")
+            self.scenario.publisher.burst()
+            super().happen(deployment, node)
 
 
 class Kill(Stop):
@@ -81,6 +94,7 @@ class Upgrade(Stop):
 
     def prepare(self, deployment):
         binary = released.previous_release().binary(self.scenario.directory)
+        self.is_real = bool(binary)
         for node in deployment.nodes:
             node.binary = binary or LEVERET
 
@@ -118,13 +132,21 @@ class Partition(Event):
 
 class Backup(Event):
     def happen(self, deployment, victim):
-        scenario = self.scenario
         self.copies = []
-        for number in range(2):
-            copy = scenario.add_deployment(Deployment(scenario.directory / f"copy-{number}"))
-            began_at = scenario.ledger.now()
-            ctl(victim, "backup", copy.nodes[0].data)
-            self.copies.append((copy, began_at, scenario.ledger.now()))
+        self.back_up(victim)
+        self.back_up(victim)
+        # Only a backup without traffic must have the very last commits.
+        with self.scenario.consumer.paused():
+            time.sleep(0.3)
+            with self.scenario.publisher.paused():
+                self.back_up(victim)
+
+    def back_up(self, victim):
+        scenario = self.scenario
+        copy = scenario.add_deployment(Deployment(scenario.directory / f"copy-{len(self.copies)}"))
+        began_at = scenario.ledger.now()
+        ctl(victim, "backup", copy.nodes[0].data)
+        self.copies.append((copy, began_at, scenario.ledger.now()))
 
     def check(self):
         for copy, began_at, ended_at in self.copies:
@@ -152,6 +174,8 @@ class Alarm(Event):
         verb, on, off = (("set_vm_memory_high_watermark", "0.00001", "0.4"),
                          ("set_disk_free_limit", "900TB", "1MB"))[self.scenario.seed % 2]
         ctl(victim, verb, on)
+        eventually(lambda: any(one.get("mem_alarm") or one.get("disk_free_alarm")
+                               for one in api(victim, "GET", "/nodes")), "the alarm is on")
         time.sleep(1)
         ctl(victim, verb, off)
 
@@ -170,6 +194,6 @@ class ChangedPolicy(Event):
             api(victim, "DELETE", "/operator-policies/%2F/wide")
 
 
-EVENTS = {"none": Event, "stop": Stop, "kill": Kill, "power-cut": PowerCut, "hang": Hang,
-          "partition": Partition, "repair": Repair, "backup": Backup, "upgrade": Upgrade,
-          "alarm": Alarm, "policy": ChangedPolicy}
+EVENTS = {"none": Event, "stop": Stop, "rolling-restart": RollingRestart, "kill": Kill,
+          "power-cut": PowerCut, "hang": Hang, "partition": Partition, "repair": Repair,
+          "backup": Backup, "upgrade": Upgrade, "alarm": Alarm, "policy": ChangedPolicy}

@@ -6,6 +6,7 @@ import itertools
 import threading
 
 ACCOUNTED_MIN = 0.9
+REPEATED_MAX = 0.5
 
 
 @dataclasses.dataclass(frozen=True)
@@ -42,8 +43,12 @@ class Promises:
     filters_resends: bool = False
     # No copies arise on the way from the publisher to the last queue.
     makes_no_copies: bool = True
+    # Only an election that a busy machine causes can make some.
+    makes_few_copies: bool = False
     # Not even an acknowledgement that the broker has not confirmed is lost.
     keeps_acks: bool = True
+    # Each repeat has the flag `redelivered`, if the protocol has one.
+    flags_repeats: bool = True
     keeps_order: bool = True
     keeps_note: bool = True
 
@@ -71,6 +76,8 @@ class Ledger:
         self.faults = []
         # So many messages may have been removed by requests that got no reply.
         self.in_doubt = 0
+        # If the order is kept, those messages have higher numbers than this one.
+        self._doubted_above = None
         self._lock = threading.RLock()
         self._clock = itertools.count(1)
         self._events = []
@@ -109,6 +116,18 @@ class Ledger:
                 entry.removed_by, entry.may_return = rule, may_return
                 self._tell(entry, f"removed by {rule}")
 
+    def doubt(self, count):
+        """A request that may have removed `count` messages has got no reply."""
+        with self._lock:
+            self.in_doubt += count
+            if count and self._doubted_above is None:
+                in_order = self._last_in_order.values()
+                self._doubted_above = max(in_order, default=0)
+
+    def _may_be_exempt(self, entry, left):
+        is_overtaken = entry.sends == 1 and entry.message.number < (self._doubted_above or 0)
+        return entry.message.body not in left and not is_overtaken
+
     def entry_of(self, body):
         """Returns None, and notes a fault, unless a client has sent exactly this body."""
         number = body.partition(b":")[0]
@@ -134,7 +153,8 @@ class Ledger:
         if promises.keeps_note and delivery.note != entry.message.note:
             self._fault(entry, f"has the note {delivery.note!r}")
         is_first = entry.first_seen_at is None
-        if is_first or promises.keeps_acks or not entry.unsettled or delivery.redelivered is False:
+        is_new = promises.flags_repeats and delivery.redelivered is False
+        if is_first or promises.keeps_acks or not entry.unsettled or is_new:
             entry.copies += 1
         if promises.makes_no_copies and entry.copies > (
                 1 if promises.filters_resends else entry.sends):
@@ -171,9 +191,12 @@ class Ledger:
             if entry := self.entry_of(body):
                 self._tell(entry, f"found in {queue} at the end")
         missing = self.outstanding()
-        exempt = len(missing) if len(missing) <= self.in_doubt else 0
-        for entry in missing[exempt:]:
-            self._fault(entry, "is stuck" if entry.message.body in left else "is lost")
+        for entry in missing:
+            if len(missing) > self.in_doubt or not self._may_be_exempt(entry, left):
+                self._fault(entry, "is stuck" if entry.message.body in left else "is lost")
+        repeated = sum(entry.copies > entry.sends for entry in self.entries.values())
+        if self.promises.makes_few_copies and repeated > REPEATED_MAX * len(self.entries):
+            self.faults.append(f"{repeated} messages have come again, although nothing has failed")
         counts = collections.Counter(
             "removed" if entry.removed_by and not entry.first_seen_at else
             "delivered" if entry.first_seen_at else "exempt" for entry in self.entries.values())

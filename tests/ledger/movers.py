@@ -1,9 +1,11 @@
 """The movers, which take messages from the publisher's queue, `first`, to the consumer's."""
 
+import json
 import time
+import urllib.request
 
 from clients import Reconnecting
-from deployment import Deployment, api, ctl, eventually
+from deployment import REPLY_S, Deployment, api, ctl, eventually
 from queues import set_policy
 from ways_in import Target, urls_of
 from ways_out import Acks, Transactions, WayOut
@@ -39,12 +41,37 @@ class Operator(Reconnecting):
         time.sleep(0.1)
 
 
+class MoveTasks(Reconnecting):
+    """It starts one SQS move task after the other."""
+
+    def __init__(self, scenario, source, destination):
+        super().__init__(WayOut(None), scenario.deployment.nodes, scenario.ledger)
+        self.source, self.destination = (f"arn:aws:sqs:us-east-1:000000000000:{name}"
+                                         for name in (source, destination))
+
+    def call(self, action, **fields):
+        """Debian's boto3 is older than these actions."""
+        request = urllib.request.Request(
+            f"http://127.0.0.1:{self.way.node.ports['sqs']}/",
+            json.dumps({"SourceArn": self.source, **fields}).encode(),
+            {"X-Amz-Target": f"AmazonSQS.{action}", "Content-Type": "application/x-amz-json-1.0"})
+        direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+        with direct.open(request, timeout=REPLY_S) as reply:
+            return json.load(reply)
+
+    def step(self):
+        tasks = self.call("ListMessageMoveTasks").get("Results", [])
+        if not any(task["Status"] == "RUNNING" for task in tasks):
+            self.call("StartMessageMoveTask", DestinationArn=self.destination)
+        time.sleep(0.1)
+
+
 def reject(channel, message, _is_known):
     channel.basic_reject(message.delivery_tag, requeue=False)
 
 
-def forward(channel, message, _is_known):
-    channel.basic_publish(message, "amq.topic", "out")
+def forward(channel, message, _is_known, key="out"):
+    channel.basic_publish(message, "amq.topic", key)
     channel.basic_ack(message.delivery_tag)
     channel.tx_commit()
 
@@ -160,6 +187,16 @@ class Results(FromFirst):
         self.threads = [Worker(self.scenario, Transactions, forward)]
 
 
+class RejectedResults(Results):
+    """The consumer's queue is soon full, so that commits fail."""
+
+    keeps_order = False
+
+    def connect(self):
+        set_policy(self.node, self.scenario.last, {"max-length": 15, "overflow": "reject-publish"})
+        super().connect()
+
+
 class Move(FromFirst):
     def connect(self):
         self.threads = [Operator(self.scenario, "move_messages", "first", self.scenario.last)]
@@ -221,7 +258,64 @@ class FederatedQueue(FromFirst):
         set_policy(self.node, self.scenario.last, {"federation-upstream": "mover"})
 
 
+class RoundTrip(FromFirst):
+    """A worker sends each message on a detour, and passes it on when it is back in `first`."""
+
+    keeps_order = False
+    key = "detour"
+
+    def connect(self):
+        self.scenario.declare("detour", 1)
+        self.scenario.bind("detour", "detour")
+        self.threads = [Worker(self.scenario, Transactions, self.handle)]
+        self.lead_back()
+
+    def lead_back(self):
+        pass
+
+    def handle(self, channel, message, is_known):
+        forward(channel, message, is_known, "out" if is_known else self.key)
+
+
+class NextJob(RoundTrip):
+    key = "in"
+
+
+class MoveBack(RoundTrip):
+    def lead_back(self):
+        self.threads.append(Operator(self.scenario, "move_messages", "detour", "first"))
+
+
+class SqsMoveBack(RoundTrip):
+    is_at_least_once = True
+
+    def lead_back(self):
+        # The source of a move task must be a dead-letter queue.
+        set_policy(self.node, "first",
+                   {"dead-letter-exchange": "", "dead-letter-routing-key": "detour"})
+        self.threads.append(MoveTasks(self.scenario, "detour", "first"))
+
+
+class ShovelBack(RoundTrip):
+    is_at_least_once = True
+
+    def lead_back(self):
+        self.set_parameter("shovel", {"src-uri": HERE, "src-queue": "detour", "dest-uri": HERE,
+                                      "dest-exchange": "amq.topic", "dest-exchange-key": "in"})
+
+
+class FederationBack(RoundTrip):
+    is_at_least_once = True
+
+    def lead_back(self):
+        self.set_parameter("federation-upstream", {"uri": HERE, "queue": "detour"})
+        set_policy(self.node, "first", {"federation-upstream": "mover"})
+
+
 MOVERS = {"none": Mover, "dead-letters": DeadLetters, "expiry": Expiry, "delays": Delays,
-          "retries": Retries, "results": Results, "move": Move, "redrive": Redrive,
+          "retries": Retries, "results": Results, "rejected-results": RejectedResults,
+          "move": Move, "redrive": Redrive,
           "shovel": Shovel, "parking": Parking, "federated-exchange": FederatedExchange,
-          "federated-queue": FederatedQueue, "drain": Drain}
+          "federated-queue": FederatedQueue, "drain": Drain, "next-job": NextJob,
+          "move-back": MoveBack, "sqs-move-back": SqsMoveBack, "shovel-back": ShovelBack,
+          "federation-back": FederationBack}

@@ -4,7 +4,7 @@ import functools
 import itertools
 
 from events import EVENTS
-from movers import MOVERS
+from movers import MOVERS, RoundTrip
 from queues import KINDS, PLACES, RULES
 from ways_in import WAYS_IN
 from ways_out import WAYS_OUT
@@ -14,6 +14,8 @@ TABLES = {"in": WAYS_IN, "out": WAYS_OUT, "queue": KINDS, "place": PLACES, "rule
           "mover": MOVERS, "event": EVENTS}
 SIMPLEST = {table: next(iter(rows)) for table, rows in TABLES.items()}
 MQTT = ("mqtt-qos1", "mqtt-qos2")
+DEDUPLICATING = ("deduplicating", "one-at-a-time")
+ROUND_TRIPS = tuple(name for name, mover in MOVERS.items() if issubclass(mover, RoundTrip))
 
 
 def all_but(table, *rows):
@@ -27,15 +29,21 @@ CONFLICTS = [
         {"place": all_but("place", "single")}, {"event": ("upgrade",)})),
     {"in": ("embedded",), "mover": ("drain",)},
     {"event": ("partition",), "place": ("single",)},
-    {"event": ("repair",), "place": ("single", "local", "remote")},
+    {"event": ("repair", "rolling-restart"), "place": ("single", "local", "remote")},
     # A backup has neither the unreplicated queues of other nodes, nor another broker's.
     {"event": ("backup",), "place": ("local", "remote")},
     {"event": ("backup",), "mover": ("drain",)},
     # The last release drops moved messages whose IDs it knows.
-    {"event": ("upgrade",), "queue": ("deduplicating",), "mover": all_but("mover", "none")},
+    {"event": ("upgrade",), "queue": DEDUPLICATING, "mover": all_but("mover", "none")},
     # It also acknowledges a job whose result another node could not store.
     {"event": ("upgrade",), "place": ("local", "remote", "two-shards"),
-     "mover": ("results", "redrive")},
+     "mover": ("results", "redrive", *ROUND_TRIPS)},
+    # And it acknowledges a job whose result a full queue has rejected.
+    {"event": ("upgrade",), "mover": ("rejected-results",)},
+    {"mover": ("rejected-results",), "queue": ("stream", "delivery-limit")},
+    # A cache rightly takes a job's successor for a duplicate, and a full queue rejects it.
+    {"mover": ("next-job",), "queue": ("deduplicating", "reject-publish")},
+    {"mover": ("federation-back",), "queue": ("single-active-consumer",)},
     {"queue": ("stream",), "out": all_but("out", "acks")},
     {"queue": ("stream",), "rule": all_but("rule", "none")},
     {"queue": ("stream",), "mover": ("federated-queue", "drain")},
@@ -94,6 +102,9 @@ def complete(plan, missing, random):
     for table in random.sample(list(TABLES), len(TABLES)):
         if table not in plan:
             rows = random.sample(list(TABLES[table]), len(TABLES[table]))
+            # The manual promises the most for a message that nothing moves.
+            if table == "mover" and random.random() < 0.5:
+                rows.insert(0, SIMPLEST[table])
             plan = max(filter(can_complete, ({**plan, table: row} for row in rows)),
                        key=lambda one: len(pairs_of(one) & missing))
     return plan

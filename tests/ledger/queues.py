@@ -18,6 +18,7 @@ KINDS = {
     "reject-publish": Kind({}, {"x-max-length": 60, "x-overflow": "reject-publish"}),
     "deduplicating": Kind({"x-message-deduplication": True, "x-deduplication-header": "note",
                            "x-cache-size": 100_000}),
+    "one-at-a-time": Kind({"x-message-deduplication": True, "x-deduplication-header": "note"}),
 }
 
 # Clients begin at node 0. `homes` has the nodes at which the first and the last queue are declared.

@@ -44,7 +44,7 @@ class Scenario:
         self.ledger = Ledger(self.promises(way_in, way_out))
         self.publisher = Publisher(way_in(), nodes, self.ledger, self.random)
         self.consumer = Consumer(way_out(self.last, plan["queue"] == "stream"), nodes, self.ledger)
-        self.consumer.way.is_replicated = self.place.replicates
+        self.consumer.way.place = self.place
         self.is_under_way = lambda: self.consumer.received
 
     def promises(self, way_in, way_out):
@@ -52,9 +52,10 @@ class Scenario:
         is_clustered, moves = self.place.nodes > 1, plan["mover"] != "none"
         is_calm = not event.interrupts and not is_clustered
         # docs/internals/mqtt.md lists when QoS 2 repeats a message in a cluster.
+        has_identities = way_out.own_queue and not moves and plan["event"] != "upgrade"
         keeps_qos2 = not is_clustered or (
-            self.place.replicates and not event.is_failure and plan["queue"] != "reject-publish"
-            and not (event.interrupts and self.victim is self.node))
+            self.place.replicates and plan["queue"] != "reject-publish"
+            and (has_identities or not event.is_failure))
         has_qos2 = way_in.is_exactly_once and way_out.is_exactly_once and not moves
         mover_copies = mover.is_restarted or (
             moves and (is_clustered or (mover.is_at_least_once and not is_calm)))
@@ -62,7 +63,10 @@ class Scenario:
         return Promises(
             filters_resends=self.is_deduplicated or (way_in.is_exactly_once and keeps_qos2),
             makes_no_copies=not mover_copies and not client_copies,
+            makes_few_copies=not event.interrupts and not mover.is_restarted,
             keeps_acks=is_calm or (has_qos2 and keeps_qos2),
+            # A crash can undo a move, which then makes a new message again.
+            flags_repeats=not (moves and event.is_failure),
             keeps_order=(way_out.keeps_order and mover.keeps_order and not client_copies
                          and (is_calm or not moves)),
             keeps_note=way_in.has_note and way_out.has_note)
@@ -138,8 +142,9 @@ class Scenario:
         self.await_confirms(lambda: self.publisher.confirmed >= CONFIRMS)
         eventually(lambda: self.is_under_way() or self.ledger.faults, "messages move")
         time.sleep(self.random.random() * 0.2)
-        is_exercised = bool(self.ledger.outstanding())
+        is_exercised = bool(self.ledger.outstanding()) and self.event.is_real
         self.ledger.note_event(f"{self.plan['event'].upper()} of {self.victim.name} BEGINS")
+        self.publisher.burst()
         self.event.happen(self.deployment, self.victim)
         self.ledger.note_event("IT ENDS")
         self.mover.after_event()
@@ -171,6 +176,7 @@ class Scenario:
             time.sleep(2)
         for thread in (*self.mover.threads, self.consumer):
             thread.stop()
+        ledger.faults += [one for one in self.deployment.crashes() if one not in ledger.faults]
         if any(not fault.startswith("queue ") for fault in ledger.faults):
             return {}
         self.event.check()

@@ -47,6 +47,17 @@ class Checks(unittest.TestCase):
         ledger.in_doubt = 1
         self.finds(ledger, "too few messages are accounted for")
 
+    def test_a_request_without_a_reply_does_not_explain_an_earlier_loss(self):
+        ledger = self.ledger()
+        self.deliver(ledger, SECOND)
+        ledger.doubt(1)
+        self.finds(ledger, "message 1 is lost")
+
+    def test_without_a_failure_most_messages_come_once(self):
+        ledger = self.ledger(makes_no_copies=False, makes_few_copies=True)
+        self.deliver(ledger, FIRST, FIRST, SECOND, SECOND)
+        self.finds(ledger, "2 messages have come again")
+
     def test_order(self):
         ledger = self.ledger()
         self.deliver(ledger, SECOND, FIRST)
@@ -113,11 +124,17 @@ class Sample(unittest.TestCase):
     def test_the_client_through_a_failover(self):
         self.play(3, "in=client out=client queue=deduplicating place=replicated event=kill")
 
-    def test_qos_2_through_the_stop_of_a_leader(self):
-        self.play(1, "in=mqtt-qos2 out=mqtt-qos2 place=replicated event=stop")
+    def test_qos_2_through_a_rolling_restart(self):
+        self.play(1, "in=mqtt-qos2 out=mqtt-qos2 place=replicated event=rolling-restart")
 
     def test_a_worker_s_transactions_while_the_node_of_its_results_is_down(self):
         self.play(2, "place=remote mover=results event=stop")
+
+    def test_a_worker_s_transactions_while_the_queue_of_its_results_is_full(self):
+        self.play(1, "mover=rejected-results")
+
+    def test_a_backup_of_one_node(self):
+        self.play(1, "event=backup")
 
     def test_a_backup_of_expiring_messages(self):
         self.play(3, "out=transactions place=two-shards mover=expiry event=backup")
@@ -151,3 +168,9 @@ class Sample(unittest.TestCase):
 
     def test_a_drain_through_a_kill(self):
         self.play(1, "queue=delivery-limit mover=drain event=kill")
+
+    def test_round_trips_through_a_deduplicating_queue(self):
+        self.play(1, "queue=one-at-a-time mover=next-job")
+        self.play(1, "queue=deduplicating place=two-shards mover=move-back")
+        for mover in ("sqs-move-back", "shovel-back", "federation-back"):
+            self.play(1, f"queue=deduplicating mover={mover}")

@@ -24,7 +24,8 @@ class WayOut:
     loses_per_failure = 0
     # Its queue is the broker's choice, if this is set.
     own_queue = None
-    is_replicated = False
+    # The scenario sets this row of the table `place`.
+    place = None
 
     def __init__(self, queue, is_stream=False):
         self.queue = queue
@@ -36,6 +37,10 @@ class WayOut:
     def acknowledge(self, deliveries):
         """Returns the deliveries whose acknowledgements the broker has confirmed to be durable."""
         return deliveries
+
+    def forget(self, deliveries):
+        """The consumer will not acknowledge them. Returns false if it has no such choice."""
+        return True
 
     def close(self):
         """This may follow a failed open()."""
@@ -71,11 +76,16 @@ class Acks(WayOut):
         if not self.arrived:
             return []
         message = self.arrived.pop(0)
+        assert message.properties.get("delivery_mode") == 2, "a message is not persistent"
         headers = message.headers or {}
         if self.is_stream:
             self.offset = headers["x-stream-offset"] + 1
         return [Delivery(bytes(message.body), headers.get("note"),
                          message.delivery_info["redelivered"], message)]
+
+    def forget(self, deliveries):
+        self.offset = Acks.offset
+        return True
 
     def acknowledge(self, deliveries):
         for delivery in deliveries:
@@ -100,7 +110,8 @@ class Transactions(Acks):
         for delivery in deliveries:
             self.channel.basic_ack(delivery.receipt.delivery_tag)
         self.channel.tx_commit()
-        return deliveries
+        # The reply does not wait for an unreplicated queue on another node.
+        return deliveries if self.place.replicates or self.place.nodes == 1 else []
 
 
 class MqttQos1(WayOut):
@@ -143,6 +154,10 @@ class MqttQos1(WayOut):
         if message.qos == 2:
             self.awaiting_release.add(message.packet_id)
         return [delivery]
+
+    def forget(self, deliveries):
+        self.awaiting_release.clear()
+        return True
 
     def acknowledge(self, deliveries):
         for message in (delivery.receipt for delivery in deliveries):
@@ -199,11 +214,17 @@ class Sqs(WayOut):
                          one.get("MessageAttributes", {}).get("note", {}).get("StringValue"),
                          None, one["ReceiptHandle"]) for one in messages]
 
+    def forget(self, deliveries):
+        for one in deliveries:
+            self.sqs.change_message_visibility(
+                QueueUrl=self.url, ReceiptHandle=one.receipt, VisibilityTimeout=0)
+        return True
+
     def acknowledge(self, deliveries):
         reply = self.sqs.delete_message_batch(QueueUrl=self.url, Entries=[
             {"Id": str(at), "ReceiptHandle": one.receipt} for at, one in enumerate(deliveries)])
         # Only a replicated queue stores the deletion before it replies.
-        stored = reply.get("Successful", []) if self.is_replicated else []
+        stored = reply.get("Successful", []) if self.place.replicates else []
         return [deliveries[int(one["Id"])] for one in stored]
 
 
@@ -222,6 +243,9 @@ class Http(WayOut):
             time.sleep(POLL_S)
         return [Delivery(one["payload"].encode(), one["properties"].get("headers", {}).get("note"),
                          one["redelivered"]) for one in messages]
+
+    def forget(self, deliveries):
+        return False
 
     def acknowledge(self, deliveries):
         return []
