@@ -3,8 +3,8 @@ include(${CMAKE_CURRENT_SOURCE_DIR}/runner/register.cmake)
 include(${CMAKE_CURRENT_SOURCE_DIR}/fuzz/leveret_fuzz.cmake)
 
 # The folders of unit tests mirror those of the source.
-foreach(folder protocol storage cluster broker fuzz tidy lint runner integration explore ledger
-        kit packaging conformance)
+foreach(folder protocol storage cluster broker simulation fuzz tidy lint runner integration explore
+        ledger kit packaging conformance)
     add_subdirectory(${folder})
 endforeach()
 

@@ -36,6 +36,8 @@ public:
     ClientPorts& clients() { return node_.clients; }
     CoreThread& core_thread() const { return *node_.thread; }
 
+    /// Only the core's thread may use the result.
+    const NodeContext& parts() const { return node_; }
     const Config& config() const { return node_.config; }
     const auto& listeners() const { return node_.clients.amqp_listeners(); }
     NodeDescription describe() const { return node_.describe(); }

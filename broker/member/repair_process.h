@@ -2,7 +2,7 @@
 // over the messages that only the old member had, removes the old member from the cluster, and
 // deletes the old data. The new member gets its vote only after that removal (Membership).
 //
-// It does no I/O. MemberReplacement carries its steps out, and so does the repair simulation.
+// It does no I/O. MemberReplacement carries its steps out.
 #pragma once
 
 #include "broker/core/api/metadata_command.h"

@@ -10,13 +10,3 @@ leveret_test(replica_guard_test
         replica_guard_test.cc
     LIBRARIES leveret_member leveret_sim_broker
     SEEDED DamageSimulation.TheClusterLosesNothingAndReturnsToThreeReplicas)
-
-leveret_test(repair_simulation_test
-    SOURCES
-        repair_node.cc
-        repair_node_host.cc
-        repair_node_shards.cc
-        repair_simulation_test.cc
-        repair_world.cc
-    LIBRARIES leveret_member
-    SEEDED RepairSimulation.NoRepairMakesThingsWorseAndEveryRepairEnds)
