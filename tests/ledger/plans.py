@@ -67,7 +67,11 @@ def is_possible(plan):
 
 
 def pairs_of(plan):
-    return {frozenset(pair) for pair in itertools.combinations(plan.items(), 2)}
+    """A way in and an event count once more without a mover, which may repeat messages itself."""
+    pairs = {frozenset(pair) for pair in itertools.combinations(plan.items(), 2)}
+    if plan.get("mover") == SIMPLEST["mover"] and "in" in plan and "event" in plan:
+        pairs.add(frozenset((table, plan[table]) for table in ("in", "event", "mover")))
+    return pairs
 
 
 def can_complete(plan):
@@ -79,8 +83,10 @@ def can_complete(plan):
 @functools.cache
 def all_pairs():
     rows = [(table, row) for table in TABLES for row in TABLES[table]]
-    return frozenset(frozenset(pair) for pair in itertools.combinations(rows, 2)
-                     if pair[0][0] != pair[1][0] and can_complete(dict(pair)))
+    plans = [dict(pair) for pair in itertools.combinations(rows, 2) if pair[0][0] != pair[1][0]]
+    plans += [{"in": way, "event": event, "mover": SIMPLEST["mover"]}
+              for way in WAYS_IN for event in EVENTS]
+    return frozenset().union(*map(pairs_of, filter(can_complete, plans)))
 
 
 def covering_plans(random, fixed):
@@ -102,9 +108,6 @@ def complete(plan, missing, random):
     for table in random.sample(list(TABLES), len(TABLES)):
         if table not in plan:
             rows = random.sample(list(TABLES[table]), len(TABLES[table]))
-            # The manual promises the most for a message that nothing moves.
-            if table == "mover" and random.random() < 0.5:
-                rows.insert(0, SIMPLEST[table])
             plan = max(filter(can_complete, ({**plan, table: row} for row in rows)),
                        key=lambda one: len(pairs_of(one) & missing))
     return plan
