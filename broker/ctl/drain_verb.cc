@@ -1,6 +1,7 @@
 // `leveret ctl drain --from URL` moves the messages in another broker's queues into the queues of
 // the same names here.
 #include "broker/auth/regex.h"
+#include "broker/core/api/tables.h"
 #include "broker/ctl/control_socket.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
@@ -120,6 +121,8 @@ boost::system::result<std::vector<QueueHere>, ControlFailure> queues_here(
     for (const json::value& row : rows->get_array()) {
         const json::object& columns = row.get_object();
         const std::string name = cell_text(columns.at("name"));
+        // The stores of MQTT are listed as queues, but no client can consume them.
+        if (is_table_name(name)) continue;
         if (pattern.find_in(name).value_or(false)) out.push_back({name, fault_of_queue(columns)});
     }
     return out;

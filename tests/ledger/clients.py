@@ -11,6 +11,8 @@ from ledger import Message
 BATCH = 5
 # So many messages follow each other without a pause when the event comes.
 BURST = 100
+# The publisher waits above this backlog, which a mover on a busy machine could never work off.
+BACKLOG_MAX = 600
 
 
 class Reconnecting(threading.Thread):
@@ -87,6 +89,8 @@ class Publisher(Reconnecting):
 
     def step(self):
         self.batch = [message for message in self.batch if not self.ledger.is_confirmed(message)]
+        if not self.batch and len(self.ledger.outstanding()) > BACKLOG_MAX:
+            return time.sleep(0.02)
         self.batch = self.batch or list(itertools.islice(self.messages, BATCH))
         for message in self.batch:
             self.ledger.sent(message)

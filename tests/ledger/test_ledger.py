@@ -169,6 +169,9 @@ class Sample(unittest.TestCase):
     def test_a_drain_through_a_kill(self):
         self.play(1, "queue=delivery-limit mover=drain event=kill")
 
+    def test_a_drain_between_brokers_that_have_mqtt_sessions(self):
+        self.play(1, "in=mqtt-qos1 out=mqtt-qos1 mover=drain")
+
     def test_round_trips_through_a_deduplicating_queue(self):
         self.play(1, "queue=one-at-a-time mover=next-job")
         self.play(1, "queue=deduplicating place=two-shards mover=move-back")
