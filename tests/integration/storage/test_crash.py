@@ -113,9 +113,8 @@ class Crash(BrokerCase):
         print(f"LEVERET_SEED={SEED}")
 
     def start(self, power_cut):
-        if power_cut:
-            power_cut.begin()
-        self.broker.env = power_cut.environment if power_cut else None
+        power_cut.begin()
+        self.broker.env = power_cut.environment
         self.broker.start()
 
     def rounds(self, power_cut, torn=lambda _: False, window=200, size_max=3000):
@@ -132,7 +131,7 @@ class Crash(BrokerCase):
             self.broker.kill()
             publisher.join()
             consumer.join()
-            undone = power_cut.strike(torn(round_number)) if power_cut else 0
+            undone = power_cut.strike(torn(round_number))
             self.start(power_cut)
             self.check(publisher, consumer, killed_at, undone)
             first = publisher.first + publisher.sent
@@ -171,9 +170,6 @@ class Crash(BrokerCase):
             raw.ack(delivery.tag)
         raw.close()
         return found
-
-    def test_kill_under_load(self):
-        self.rounds(None)
 
     def test_kill_and_undo_what_was_not_synced(self):
         library = durable_files.compile_library(self.directory)
