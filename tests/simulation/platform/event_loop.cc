@@ -126,9 +126,12 @@ void LoopTimer::arm_at_latest(Milliseconds deadline, Milliseconds now) {
 }
 
 /// No signal reaches a simulated node.
-struct SignalWatch::Impl {};
+struct SignalWatch::Impl {
+    std::function<void(int)> handler;
+};
 
-SignalWatch::SignalWatch(EventLoop&, std::initializer_list<int>, std::function<void(int)>) {}
+SignalWatch::SignalWatch(EventLoop&, std::initializer_list<int>, std::function<void(int)> handler)
+    : impl_(std::make_shared<Impl>(Impl{std::move(handler)})) {}
 
 SignalWatch::~SignalWatch() = default;
 
