@@ -45,6 +45,8 @@ CONFLICTS = [
     {"mover": ("next-job",), "queue": ("deduplicating", "reject-publish")},
     {"mover": ("federation-back",), "queue": ("single-active-consumer",)},
     {"queue": ("stream",), "out": all_but("out", "acks")},
+    # SQS does not see streams, and with these movers it would send to one.
+    {"queue": ("stream",), "in": ("sqs",), "mover": ("none", "delays")},
     {"queue": ("stream",), "rule": all_but("rule", "none")},
     {"queue": ("stream",), "mover": ("federated-queue", "drain")},
     # These ways out are no consumers, for which a federated queue would fetch messages.
