@@ -56,7 +56,7 @@ class Checks(unittest.TestCase):
     def test_without_a_failure_most_messages_come_once(self):
         ledger = self.ledger(makes_no_copies=False, makes_few_copies=True)
         self.deliver(ledger, FIRST, FIRST, SECOND, SECOND)
-        self.finds(ledger, "2 messages have come again")
+        self.finds(ledger, "2 messages have come again, although nothing has failed")
 
     def test_order(self):
         ledger = self.ledger()
