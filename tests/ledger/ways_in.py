@@ -183,6 +183,9 @@ class Stomp(WayIn):
 
 
 class Sqs(WayIn):
+    # A node repeats the request at the queue's next leader.
+    resends_by_itself = True
+
     def open(self, nodes):
         self.sqs = sqs_client(nodes[0])
 
