@@ -60,13 +60,16 @@ class Scenario:
         mover_copies = mover.is_restarted or (
             moves and (is_clustered or (mover.is_at_least_once and not is_calm)))
         client_copies = way_in.resends_by_itself and not is_calm and not self.is_deduplicated
+        filters_resends = self.is_deduplicated or (way_in.is_exactly_once and keeps_qos2)
+        # An unreplicated queue delivers a message before it is stored. A crash can undo that move
+        # or publish, and its repeat is then a new message.
+        may_be_undone = moves or (filters_resends and not self.place.replicates)
         return Promises(
-            filters_resends=self.is_deduplicated or (way_in.is_exactly_once and keeps_qos2),
+            filters_resends=filters_resends,
             makes_no_copies=not mover_copies and not client_copies,
             makes_few_copies=not event.interrupts and not mover.is_restarted,
             keeps_acks=is_calm or (has_qos2 and keeps_qos2),
-            # A crash can undo a move, which then makes a new message again.
-            flags_repeats=not (moves and event.is_failure),
+            flags_repeats=not (may_be_undone and event.is_failure),
             keeps_order=(way_out.keeps_order and mover.keeps_order and not client_copies
                          and (is_calm or not moves)),
             keeps_note=way_in.has_note and way_out.has_note)
