@@ -15,10 +15,15 @@ Bytes content_of(std::uint64_t id, std::size_t size) {
     return content;
 }
 
-Seq StoreModel::floor_of(const ModelState& state, QueueUid queue) {
-    const auto at = state.queues.find(queue);
-    if (at == state.queues.end()) return 0;
-    return at->second.live.empty() ? at->second.next_seq : at->second.live.begin()->first;
+Seq StoreModel::floor(QueueUid queue) const {
+    const auto at = state().queues.find(queue);
+    if (at == state().queues.end()) return 0;
+    Seq lowest = at->second.live.empty() ? at->second.next_seq : at->second.live.begin()->first;
+    for (const Large& large : large_) {
+        for (const Target& target : large.targets)
+            if (target.queue == queue) lowest = std::min(lowest, target.seq);
+    }
+    return lowest;
 }
 
 QueueUid StoreModel::pick_queue(ModelState& state) {
@@ -166,9 +171,7 @@ StateSnapshot StoreModel::snapshot() const {
     for (const auto& [uid, queue] : state.queues) {
         QueueState out{
             .queue = uid, .next_seq = queue.next_seq, .live_messages = queue.live.size()};
-        out.floor = floor_of(state, uid);
-        for (const auto& [target, seq] : unfinished)
-            if (target == uid) out.floor = std::min(out.floor, seq);
+        out.floor = floor(uid);
         for (Seq seq = out.floor; seq < queue.next_seq; ++seq) {
             if (queue.live.contains(seq) || unfinished.contains({uid, seq})) continue;
             if (!out.settled.empty() && out.settled.back().end() == seq) {

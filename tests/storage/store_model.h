@@ -56,7 +56,8 @@ public:
     Lsn last() const { return last_; }
     StateSnapshot snapshot() const;
     const ModelState& state() const { return history_.at(last_); }
-    Seq floor(QueueUid queue) const { return floor_of(state(), queue); }
+    /// Returns the first seq that is not settled. A message whose pieces are being written counts.
+    Seq floor(QueueUid queue) const;
 
     // What comes out again.
 
@@ -97,7 +98,6 @@ private:
     void settle(RecordWriter& out, ModelState& state);
     void continue_large(RecordWriter& out, ModelState& state);
     void delete_queue(RecordWriter& out, ModelState& state);
-    static Seq floor_of(const ModelState& state, QueueUid queue);
     QueueUid pick_queue(ModelState& state);
     Bytes finish(RecordWriter& out, ModelState state);
 
