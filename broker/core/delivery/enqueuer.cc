@@ -1,7 +1,6 @@
 #include "broker/core/delivery/enqueuer.h"
 
 #include "broker/core/delivery/deduplication.h"
-#include "broker/core/delivery/resent_publishes.h"
 
 namespace lvt::broker {
 
@@ -52,7 +51,7 @@ Enqueued Enqueuer::enqueue(
             keys.emplace_back(queue, *screening.key);
         }
     }
-    result.is_refused = mark.is_refused_by(result.rejected_by);
+    result.acceptance = mark.acceptance(result.rejected_by, queues.size());
     Placement placement(core_.commits);
     auto skipped = repeating.begin();
     for (Queue* const queue : queues) {

@@ -4,6 +4,7 @@
 
 #include "broker/core/context/core_context.h"
 #include "broker/core/delivery/message_refusal.h"
+#include "broker/core/delivery/resent_publishes.h"
 
 #include <algorithm>
 #include <span>
@@ -19,8 +20,7 @@ struct Enqueued {
     std::vector<Queue*> rejected_by;
     /// This holds the message if a queue rejected it.
     MessagePtr rejected;
-    /// The publisher must learn of that. See resent_publishes.h for the exception.
-    bool is_refused = false;
+    Acceptance acceptance = Acceptance::taken;
     /// The message is in the next commit, or it duplicates one that is stored by then.
     bool stored = false;
 

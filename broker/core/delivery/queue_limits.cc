@@ -96,7 +96,7 @@ void QueueLimits::apply_settings(QueueEntry& entry, const QueueEntry* like) {
     queue.consumers.set_active_by_priority(
         is_quorum && compatibility.active_consumer_follows_priority);
     const bool limited = settings.max_length || settings.max_length_bytes;
-    queue.refuses_when_full = settings.overflow != Overflow::drop_head && limited;
+    queue.refuses_when_full = settings.rejects_when_full();
     queue.needs_limit_checks =
         queue.needs_limit_checks || settings.message_ttl_ms || limited || ack_timeout(queue);
     touch(queue);

@@ -23,8 +23,7 @@ std::uint64_t repeatable_id(const amqp::TableView& headers) {
 
 bool has_rejecting_queue(const Route& route) {
     const auto rejects = [](const QueueEntry* queue) {
-        return queue->settings.overflow != Overflow::drop_head &&
-               queue->settings.has_length_limit();
+        return queue->settings.rejects_when_full();
     };
     return std::ranges::any_of(route.queues, &Queue::refuses_when_full) ||
            std::ranges::any_of(route.elsewhere, rejects);
@@ -44,26 +43,26 @@ void mark_publish(CoreContext& core, const Route& route, MessagePtr& message) {
                                         std::ranges::any_of(route.queues, has_filter));
     if (!may_repeat && !(route.size() > 1 && has_rejecting_queue(route))) return;
     amqp::Table marked = headers_as_seen(*message);
-    marked.add_long(ShortView::asserted(kPublishMark), static_cast<std::int32_t>(route.size()));
+    marked.add_bool(ShortView::asserted(kPublishMark), true);
     amqp::PropertiesBuilder properties{amqp::Properties(message->properties())};
     message = with_properties(core.pool, *message, properties.set_headers(marked).build());
     message.mutable_get()->hide_bcc();
 }
 
-bool PublishMark::is_refused_by(std::span<Queue* const> rejecting) const {
+Acceptance PublishMark::acceptance(std::span<Queue* const> rejecting, std::size_t offered) const {
+    if (rejecting.empty()) return Acceptance::taken;
     const auto is_subscribers = [](const Queue* queue) {
         return is_subscriber_queue(queue->entry);
     };
-    return !rejecting.empty() &&
-           (rejecting.size() >= queues || !std::ranges::all_of(rejecting, is_subscribers));
+    if (!is_present || !std::ranges::all_of(rejecting, is_subscribers)) return Acceptance::refused;
+    return rejecting.size() < offered ? Acceptance::taken : Acceptance::passed_over;
 }
 
 PublishMark mark_of(const Message& message) {
     if (!message.hides_bcc() || message.provenance() == Provenance::moved) return {};
     const amqp::TableView headers = header_view(message);
-    const auto mark = headers.find(kPublishMark);
-    if (!mark) return {};
-    PublishMark out{std::nullopt, static_cast<std::size_t>(mark->integer().value_or(0))};
+    if (!headers.find(kPublishMark)) return {};
+    PublishMark out{true, std::nullopt};
     if (const std::uint64_t id = repeatable_id(headers))
         out.identity = DeduplicationKey{id & DeduplicationId::kFirstWordMask, id};
     return out;

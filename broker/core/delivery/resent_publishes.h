@@ -3,7 +3,8 @@
 // - The queue of an MQTT subscriber remembers the identities of recent messages of QoS 2, and drops
 //   a repeat. An identity shares its message's commit, as any deduplication ID does.
 // - If that queue is full, the publish is rejected only if all other queues of the message reject
-//   it too. They would otherwise get it again with each attempt.
+//   it too. They would otherwise get it again with each attempt. Each shard and each node judges
+//   its own queues, and the publisher's node combines their answers.
 //
 // The queue may be at another node, so the publisher's node marks the message with a hidden header.
 // A client that consumes the message and publishes it again has no such mark.
@@ -13,13 +14,21 @@
 
 namespace lvt::broker {
 
-struct PublishMark {
-    std::optional<DeduplicationKey> identity;
-    /// The message has this many queues on all nodes.
-    std::size_t queues = 0;
+/// Says how the queues of one shard or node have answered a publish.
+enum class Acceptance : std::uint8_t {
+    taken,
+    /// All are full queues of subscribers. The publish fails unless a queue elsewhere takes it.
+    passed_over,
+    /// The publish fails.
+    refused,
+};
 
-    /// Returns true if the publish fails because these queues have rejected the message.
-    bool is_refused_by(std::span<Queue* const> rejecting) const;
+struct PublishMark {
+    bool is_present = false;
+    std::optional<DeduplicationKey> identity;
+
+    /// Judges a publish that was offered to so many queues, of which these have rejected it.
+    Acceptance acceptance(std::span<Queue* const> rejecting, std::size_t offered) const;
 };
 
 /// Replaces the message of an MQTT client by a marked copy, if one of the rules can concern it.

@@ -110,7 +110,7 @@ bool Publishing::enqueue_routed(
     if (enqueued.stored) channel.last_ticket = core_.commits.ticket();
     if (enqueued.rejected) [[unlikely]]
         dead_letters_.add_rejected(enqueued);
-    if (enqueued.is_refused) [[unlikely]] {
+    if (enqueued.acceptance != Acceptance::taken) [[unlikely]] {
         if (command.publish_seqno) nack_publish(core_, channel, command.publish_seqno);
         return false;
     }

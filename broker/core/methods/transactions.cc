@@ -60,10 +60,6 @@ bool route_at_commit(
 
 bool commits_wholly(const ChannelState& channel) { return channel.session->traits.commits_wholly; }
 
-bool may_reject(const QueueEntry& queue) {
-    return queue.settings.has_length_limit() && queue.settings.overflow != Overflow::drop_head;
-}
-
 /// Returns the queue of a delivery, or an empty ID if the channel does not hold it.
 storage::QueueUid source_of(ChannelState& channel, ConsumerSlot slot, DeliveryIndex index) {
     if (Consumer* const holder = channel.consumer(slot)) {
@@ -150,7 +146,8 @@ Transactions::Forecast Transactions::forecast(ChannelState& channel) {
         }
         for (const QueueEntry* const queue : route.elsewhere) {
             // An unreplicated queue also refuses while its node is unreachable.
-            if (may_reject(*queue) || !queue->replicated) result = Forecast::decided_elsewhere;
+            if (queue->settings.rejects_when_full() || !queue->replicated)
+                result = Forecast::decided_elsewhere;
         }
     }
     return result;
@@ -170,7 +167,7 @@ bool Transactions::may_fail_in_part(ChannelState& channel) {
         for (const Queue* const queue : route.queues)
             if (queue->persistent) logs.emplace(queue->entry.replicated, queue->entry.home);
         for (const QueueEntry* const queue : route.elsewhere) {
-            if (may_reject(*queue)) return true;
+            if (queue->settings.rejects_when_full()) return true;
             if (!queue->persistent) continue;
             logs.emplace(queue->replicated, queue->home);
             misses_node |= !queue->replicated && !peers_.reachable_home(*queue);

@@ -216,7 +216,7 @@ void item_fields(Item& item, Archive& archive) {
         all(item.channel);
     else if constexpr (std::is_same_v<T, PeerPublished>)
         all(item.up_to);
-    else if constexpr (std::is_same_v<T, PeerRefused>)
+    else if constexpr (std::is_same_v<T, PeerRefused> || std::is_same_v<T, PeerPassedOver>)
         all(item.number);
     else if constexpr (std::is_same_v<T, Deliver>) {
         head_of(item);
@@ -348,5 +348,6 @@ template void append_peer_item(Bytes&, const StreamStart&);
 template void append_peer_item(Bytes&, const StreamAttach&);
 template void append_peer_item(Bytes&, const PeerImport&);
 template void append_peer_item(Bytes&, const PeerClientName&);
+template void append_peer_item(Bytes&, const PeerPassedOver&);
 
 }  // namespace lvt::broker

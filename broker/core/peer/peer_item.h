@@ -224,6 +224,12 @@ struct PeerClientName {
     Bytes name;
 };
 
+/// Takes the place of PeerRefused if only full queues of MQTT subscribers were to get the message.
+/// The publish still succeeds if a queue elsewhere takes it (see resent_publishes.h).
+struct PeerPassedOver {
+    std::uint64_t number = 0;
+};
+
 /// A node says with its first words how many kinds of items it knows, in a PeerDirectReply of this name; earlier versions pass over that, and know
 /// kFirstItems.
 inline constexpr ByteView kItemsKnown = "items";
@@ -241,7 +247,7 @@ using PeerItem = std::variant<
     PeerDirectReply, PeerLeads, PeerAsksShard, PeerShardState, PeerAsksMessages, PeerMessages,
     ShardPublish, PeerNeeds, ShardDeliver, Attach, PeerAttached, ShardGot, PeerFollows, NotLeader,
     PeerAckBarrier, PeerAckBarrierDone, LentPublish, LentDeliver, PeerTransaction, PeerDetached,
-    PeerRelay, StreamStart, StreamAttach, PeerImport, PeerClientName>;
+    PeerRelay, StreamStart, StreamAttach, PeerImport, PeerClientName, PeerPassedOver>;
 
 /// The place of `Item` in PeerItem.
 template <class Item, std::size_t index = 0>

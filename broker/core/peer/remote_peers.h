@@ -31,6 +31,8 @@ struct RemoteWait {
     std::size_t awaited = 0;
     /// Of a publish: a queue refused it, or its node is gone.
     bool refused = false;
+    /// This many parts of a publish may still pass its message over, without the publish failing.
+    std::size_t spare_parts = 0;
     /// What happens then, when its ticket is durable too. Nothing where nobody cares any more.
     std::optional<Waiter> then;
 };
@@ -77,6 +79,8 @@ struct AwaitedPublish {
     std::variant<Run, RemoteWaitPtr, RemoteMove> what;
     /// The publishes go only to exclusive or non-durable queues, which end with the node.
     bool is_transient = false;
+    /// The queues have passed the message over (see resent_publishes.h). A retry resets this.
+    bool is_passed_over = false;
 };
 
 /// A publish to a shard that has no answer: another node may come to serve it.

@@ -3,7 +3,6 @@
 #include "broker/core/api/tables.h"
 #include "broker/core/delivery/deduplication.h"
 #include "broker/core/delivery/enqueuer.h"
-#include "broker/core/delivery/resent_publishes.h"
 #include "protocol/base/assert.h"
 
 #include <algorithm>
@@ -53,7 +52,7 @@ ForwardedPublishes::Published ForwardedPublishes::publish(
     }
     const Enqueued enqueued = enqueuer_.enqueue(queues, MessagePtr(published), Origin::publisher);
     dead_letters_.add_rejected(enqueued);
-    const Published out{misses_queue || enqueued.is_refused, enqueued.stored};
+    const Published out{misses_queue ? Acceptance::refused : enqueued.acceptance, enqueued.stored};
     queues.clear();
     queues_ = std::move(queues);
     return out;
@@ -74,7 +73,7 @@ ForwardedPublishes::Published ForwardedPublishes::publish(
                           (queue->duplicates && may_lack_memory(core_, *queue, *item.message))))
                 may_have_rejected.push_back(queue);
         }
-        return {mark_of(*item.message).is_refused_by(may_have_rejected), true};
+        return {mark_of(*item.message).acceptance(may_have_rejected, item.queues.size()), true};
     }
     MessagePtr message = item.message;
     message.mutable_get()->set_published_at_ms(core_.wall_ms());
@@ -97,7 +96,7 @@ bool ForwardedPublishes::refuses_import(
 
 void ForwardedPublishes::handle(RemoteNode& peer, PeerPublish& item) {
     if (refuses_import(peer, item.queues, *item.message))
-        return note(peer, {true, false}, item.awaited);
+        return note(peer, {Acceptance::refused}, item.awaited);
     item.message.mutable_get()->set_published_at_ms(core_.wall_ms());
     note(peer, publish(item.queues, item.message), item.awaited);
     for (const storage::QueueUid uid : item.queues) {
@@ -108,11 +107,11 @@ void ForwardedPublishes::handle(RemoteNode& peer, PeerPublish& item) {
 
 void ForwardedPublishes::handle(RemoteNode& peer, const ShardPublish& item) {
     if (refuses_import(peer, item.queues, *item.message))
-        return note(peer, {true, false}, item.awaited);
+        return note(peer, {Acceptance::refused}, item.awaited);
     // The mark would also cover earlier publishes, which were lost while this node did not lead the
     // shard. The peer resends them all once it follows this leader.
     if (takes_claims(peer) && !peer.follows.contains(item.shard))
-        return note(peer, {true, false}, item.awaited);
+        return note(peer, {Acceptance::refused}, item.awaited);
     note(peer, publish(item, {peer.id, peer.starts}), item.awaited);
     await_commit(peer, item.shard);
 }
@@ -123,7 +122,10 @@ void ForwardedPublishes::note(RemoteNode& peer, const Published& published, bool
         peer.ticket = core_.commits.ticket();
         if (awaited) core_.commits.request();
     }
-    if (published.refused) tell(peer, PeerRefused{peer.received});
+    if (published.acceptance == Acceptance::passed_over && knows<PeerPassedOver>(peer))
+        tell(peer, PeerPassedOver{peer.received});
+    else if (published.acceptance != Acceptance::taken)
+        tell(peer, PeerRefused{peer.received});
 }
 
 void ForwardedPublishes::answer(RemoteNode& peer) {

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "broker/core/delivery/dead_letters.h"
+#include "broker/core/delivery/resent_publishes.h"
 #include "broker/core/peer/remote_peers.h"
 #include "broker/core/replication/shards.h"
 
@@ -20,7 +21,7 @@ public:
         : core_(core), enqueuer_(enqueuer), dead_letters_(dead_letters), shards_(shards) {}
 
     struct Published {
-        bool refused = false;
+        Acceptance acceptance = Acceptance::taken;
         /// The message was added to a commit.
         bool stored = false;
     };

@@ -38,6 +38,12 @@ std::optional<AwaitedPublish::Run> take_out(RemoteNode& peer, std::uint64_t numb
     return AwaitedPublish::Run{key, {seqno, seqno}};
 }
 
+bool use_spare_part(RemoteWait& wait) {
+    if (wait.spare_parts == 0) return false;
+    --wait.spare_parts;
+    return true;
+}
+
 }  // namespace
 
 void PublishConfirms::answered(const RemoteWaitPtr& wait, bool refused) {
@@ -109,11 +115,23 @@ Result<void> PublishConfirms::handle(RemoteNode& peer, PeerRefused& item) {
     return {};
 }
 
+Result<void> PublishConfirms::handle(RemoteNode& peer, PeerPassedOver& item) {
+    const auto found = awaited_at(peer, item.number);
+    if (found != peer.awaited.end() && found->number == item.number &&
+        std::holds_alternative<RemoteWaitPtr>(found->what)) {
+        found->is_passed_over = true;
+        return {};
+    }
+    // A publish without a RemoteWait has no other part.
+    PeerRefused refusal{item.number};
+    return handle(peer, refusal);
+}
+
 void PublishConfirms::finish_publish(AwaitedPublish& done, bool lost) {
     if (const auto* const run = std::get_if<AwaitedPublish::Run>(&done.what))
-        send(run->channel, run->seqnos, lost);
+        send(run->channel, run->seqnos, lost || done.is_passed_over);
     else if (const auto* const wait = std::get_if<RemoteWaitPtr>(&done.what))
-        answered(*wait, lost);
+        answered(*wait, lost || (done.is_passed_over && !use_spare_part(**wait)));
     else
         mover_.finish_move(std::get<RemoteMove>(done.what));
 }

@@ -32,6 +32,7 @@ public:
 
     Result<void> handle(RemoteNode& peer, PeerPublished& item);
     Result<void> handle(RemoteNode& peer, PeerRefused& item);
+    Result<void> handle(RemoteNode& peer, PeerPassedOver& item);
     /// Counts one of the answers that `wait` needs. The last one triggers the reply to the client.
     void answered(const RemoteWaitPtr& wait, bool refused);
     /// Confirms the publish, or nacks it if it is `lost`.

@@ -126,9 +126,10 @@ void PublishRetries::retry(RemoteNode& peer, Item& item) {
 }
 
 void PublishRetries::retry_here(Item& item) {
-    const bool refused = forwarded_publishes_.publish(item.publish, core_.node).refused;
+    const Acceptance acceptance = forwarded_publishes_.publish(item.publish, core_.node).acceptance;
+    if (item.awaited) item.awaited->is_passed_over = acceptance == Acceptance::passed_over;
     core_.commits.request();
-    keep_own(std::move(item), refused);
+    keep_own(std::move(item), acceptance == Acceptance::refused);
 }
 
 void PublishRetries::abandon(Item& item) {

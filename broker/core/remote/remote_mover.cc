@@ -44,7 +44,8 @@ void RemoteMover::move_to(cluster::NodeId node, RemoteMove move) {
         RemoteNode& peer = peers_.of(node);
         return peer.up ? send_move(peer, std::move(move)) : keep_move(peer, std::move(move));
     }
-    move.refused = forwarded_publishes_.publish(move.queues, move.copy).refused;
+    move.refused =
+        forwarded_publishes_.publish(move.queues, move.copy).acceptance != Acceptance::taken;
     moved_here_.push_back(std::move(move));
     core_.commits.request();
     core_.wait({core_.commits.ticket(), {}, Waiter::MovedHere{}});

@@ -68,6 +68,8 @@ struct RemotePublishes::Parts {
     Nodes durable;
     /// This unreachable node has an exclusive or non-durable queue that the message is routed to.
     cluster::NodeId missed_node;
+    /// An unreplicated queue of this node has taken the message.
+    bool is_taken_here = false;
     bool refused = false;
     /// A replicated queue has no leader.
     bool misses_leader = false;
@@ -87,29 +89,23 @@ bool RemotePublishes::publish(
     const Enqueued enqueued =
         enqueuer_.enqueue(route.queues, MessagePtr(message), Origin::publisher);
     if (enqueued.stored) channel.last_ticket = core_.commits.ticket();
-    parts.refused = enqueued.is_refused;
-    // A confirm waits for this node's own commit only if an unreplicated queue stores the message.
-    bool stored = false;
-    for (const Queue* const queue : route.queues) {
-        if (!enqueued.is_in(queue)) continue;
-        if (queue->entry.replicated)
-            parts.add(parts.led_here, queue->entry);
-        else
-            stored |= enqueued.stored && queue->persistent;
-    }
-    for (ShardPublish& publish : parts.led_here)
-        publish.mark = retries_.take_own_mark(publish.shard);
+    parts.refused = enqueued.acceptance == Acceptance::refused;
+    const bool stored = add_here(parts, route, enqueued);
     for (const QueueEntry* const queue : route.elsewhere) add_elsewhere(parts, channel, *queue);
     const bool reached = !route.queues.empty() || !parts.peers.empty();
     if (!reached) return_unreached(channel, command, message);
     // A message that has missed only transient queues is not lost if those have died.
     const bool may_be_dead = !reached && !parts.refused && !parts.is_import;
-    const bool refused = parts.refused || (!reached && !may_be_dead);
-    const std::uint64_t seqno = transaction ? 0 : command.publish_seqno;
     const std::size_t count = parts.count();
+    const std::size_t takers = count + (parts.is_taken_here ? 1 : 0);
+    const bool refused = parts.refused || (takers == 0 && !may_be_dead);
+    const std::uint64_t seqno = transaction ? 0 : command.publish_seqno;
     RemoteWaitPtr wait = transaction ? *transaction : nullptr;
-    if (seqno && !refused && count > 0 && (stored || count > 1))
+    // One answer decides alone, unless a queue of this node can make up for its passing over.
+    if (seqno && !refused && takers > 1 && (stored || count > 1 || mark_of(*message).is_present)) {
         wait = confirm_when_all(channel, seqno, stored);
+        wait->spare_parts = takers - 1;
+    }
     send_parts(parts, channel, wait, refused || wait ? 0 : seqno);
     if (may_be_dead && wait) {
         ++wait->awaited;
@@ -129,6 +125,24 @@ bool RemotePublishes::publish(
     }
     dead_letters_.add_rejected(enqueued);
     return !refused;
+}
+
+/// Returns true if the confirm must wait for this node's own commit, because an unreplicated queue
+/// stores the message.
+bool RemotePublishes::add_here(Parts& parts, const Route& route, const Enqueued& enqueued) {
+    bool stored = false;
+    for (const Queue* const queue : route.queues) {
+        if (!enqueued.is_in(queue)) continue;
+        if (queue->entry.replicated) {
+            parts.add(parts.led_here, queue->entry);
+        } else {
+            parts.is_taken_here = true;
+            stored |= enqueued.stored && queue->persistent;
+        }
+    }
+    for (ShardPublish& publish : parts.led_here)
+        publish.mark = retries_.take_own_mark(publish.shard);
+    return stored;
 }
 
 void RemotePublishes::add_elsewhere(

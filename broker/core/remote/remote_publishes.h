@@ -16,6 +16,7 @@ class PublishConfirms;
 class PublishRetries;
 class Sessions;
 class SilentNodes;
+struct Enqueued;
 
 class RemotePublishes {
 public:
@@ -43,6 +44,7 @@ private:
     struct Parts;
 
     /// Adds a queue that another node leads, or that is unavailable.
+    bool add_here(Parts& parts, const Route& route, const Enqueued& enqueued);
     void add_elsewhere(Parts& parts, const ChannelState& channel, const QueueEntry& queue);
     /// `wait` may be null. `seqno` is the publish's number if its only part confirms it, or 0.
     void send_parts(

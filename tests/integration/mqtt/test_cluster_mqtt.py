@@ -8,8 +8,10 @@ import time
 import leveret_broker
 from cluster_nodes import Cluster, Node, OperateCase, PortHolder, await_true
 from leveret_broker import needs_own_broker
+from mqtt_case import LASTING
 from mqtt_devices import Fleet, read_retained
-from mqtt_wire import CONNECT, DISCONNECT, PUBACK, PUBLISH, Connection, Message, packet, text
+from mqtt_wire import (CONNECT, DISCONNECT, PUBACK, PUBLISH, Connection, Message, acknowledgement,
+                       packet, text)
 
 SESSION_TAKEN_OVER = 0x8E
 
@@ -156,6 +158,39 @@ class ClusterMqtt(OperateCase):
         self.assertEqual(b"offline", next(one for one in payloads if one != b"online"))
         await_true(lambda: read_retained(self.ports[second], "status/#", 1) ==
                    {"status/device": "offline"}, second.log)
+
+    def test_a_publish_fails_only_if_the_full_queues_of_all_shards_and_nodes_reject_it(self):
+        self.ctl(self.nodes[0], "set_policy", "limit", "^mqtt-subscription-",
+                 '{"max-length": 1, "overflow": "reject-publish"}', "--apply-to", "queues")
+        # Each node has a device with a replicated queue, and one with an exclusive queue.
+        devices = {}
+        for number, node in enumerate(self.nodes):
+            for name, expiry in ((f"lasting{number}", LASTING), (f"clean{number}", {})):
+                devices[name], _ = self.connect(node, name,
+                                                properties={"receive-maximum": 1, **expiry})
+                devices[name].subscribe({"all": 1})
+        publishers = [self.connect(node, f"publisher{number}")[0]
+                      for number, node in enumerate(self.nodes)]
+        for publisher in publishers:
+            # After a binding of its own, a node knows all earlier ones.
+            publisher.subscribe({"unused": 1})
+
+        def is_taken(publisher):
+            publisher.send(publisher.publish_bytes(Message("all", "x", 1, False, 1)))
+            return publisher.expect(PUBACK).body[2:3] in (b"", b"\0")
+
+        # A device holds one message unacknowledged, and its queue has room for one more.
+        held = {}
+        self.assertTrue(is_taken(publishers[0]))
+        for name, device in devices.items():
+            held[name] = device.message_of(device.expect(PUBLISH))
+        self.assertTrue(is_taken(publishers[0]))
+        for name, device in devices.items():
+            for publisher in publishers:
+                self.assertFalse(is_taken(publisher))
+                device.send(acknowledgement(PUBACK, held[name].packet_id))
+                held[name] = device.message_of(device.expect(PUBLISH))
+                self.assertTrue(is_taken(publisher), name)
 
 
 if __name__ == "__main__":

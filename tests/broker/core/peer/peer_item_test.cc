@@ -36,6 +36,7 @@ void append_later_items(Bytes& out, MessagePool& pool, SessionId id, ChannelId c
     append_peer_item(out, StreamAttach{std::move(attach)});
     append_peer_item(out, PeerImport{10});
     append_peer_item(out, PeerClientName{id, "worker 7"});
+    append_peer_item(out, PeerPassedOver{11});
 }
 
 /// One of each kind.
