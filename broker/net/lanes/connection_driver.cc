@@ -71,7 +71,7 @@ void ConnectionDriver::read() {
         peer_has_ended_ = true;
         socket_gone(now);
     }
-    lane_.end_of_turn(now);
+    lane_.end_of_read(id_, now);
 }
 
 ssize_t ConnectionDriver::receive(const BodySpace& body) {
@@ -174,6 +174,7 @@ void ConnectionDriver::set_silent(bool silent, Time now) {
 }
 
 bool ConnectionDriver::has_input() {
+    if (touched) return true;
     if (gone_ || unheard_ || !session_->wants_read()) return false;
     // A client with Nagle's algorithm keeps small writes until the earlier ones are acknowledged.
     const int on = 1;

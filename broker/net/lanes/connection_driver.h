@@ -28,7 +28,8 @@ struct LaneContext {
     SocketOptions socket_options;
     /// Receives the size of each read. It may be empty.
     std::function<void(std::size_t bytes)> on_read;
-    /// A driver calls this after each event of its socket.
+    /// A driver calls this after each read, and end_of_turn after any other event of its socket.
+    std::function<void(SessionId reader, Time)> end_of_read;
     std::function<void(Time)> end_of_turn;
 
     /// All sockets of the lane read into this buffer.
@@ -84,7 +85,7 @@ public:
     void cut(Time now);
     /// While it is silent, nothing is sent, no timer runs, and the session gets no input.
     void set_silent(bool silent, Time now);
-    /// Returns true if the session will read input that the client has already sent.
+    /// Returns true if input that the client has already sent will still reach the core.
     bool has_input();
     bool is_gone() const { return gone_; }
 

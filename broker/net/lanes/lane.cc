@@ -3,6 +3,7 @@
 #include "protocol/base/assert.h"
 #include "storage/named_thread.h"
 
+#include <algorithm>
 #include <span>
 #include <utility>
 
@@ -16,6 +17,9 @@ constexpr int kTurnRounds = 4;
 /// Octets that one turn sends: some milliseconds. From then on those with more than a little to send wait for the next turn.
 constexpr std::size_t kTurnSentBytes = 8 * 1024 * 1024;
 constexpr std::size_t kLittleBytes = 16 * 1024;
+
+/// Reads share a turn until they have brought this much input.
+constexpr std::size_t kSharedReadBytes = 32 * 1024;
 
 void append(EffectBatch& to, EffectBatch& from) {
     if (to.empty()) {
@@ -42,6 +46,7 @@ Lane::Lane(
           core,
           options_.socket,
           options_.on_read,
+          [this](SessionId reader, Time now) { end_of_read(reader, now); },
           [this](Time now) { end_of_turn(now); }},
       timer_(std::make_unique<LoopTimer>(context_.loop, [this] { on_timer(); })) {
     options_.session.set_cluster_name(advertised_);
@@ -200,6 +205,18 @@ void Lane::touch_all() {
     end_of_turn(clock_.now());
 }
 
+/// Sockets that are ready together share a turn, so that a consumer gets the messages of all in one
+/// send. Asio polls once more before a posted turn, which one or two clients that take turns would
+/// pay for with each message, and without any gain.
+void Lane::end_of_read(SessionId reader, Time now) {
+    const bool is_crowded = reader != last_readers_[0] && reader != last_readers_[1];
+    if (reader != last_readers_[0]) last_readers_ = {reader, last_readers_[0]};
+    if (is_crowded && context_.read_bytes < std::min(kSharedReadBytes, core_.read_bytes_max()))
+        post_turn();
+    else
+        end_of_turn(now);
+}
+
 void Lane::end_of_turn(Time now) {
     context_.sent_bytes = 0;
     const auto is_done = [&] {
@@ -212,7 +229,10 @@ void Lane::end_of_turn(Time now) {
         if (is_done()) break;
     }
     if (!queued_.empty()) flush_queued(now);
-    if (is_done() && queued_.empty()) return;
+    if (!is_done() || !queued_.empty()) post_turn();
+}
+
+void Lane::post_turn() {
     if (std::exchange(turn_posted_, true)) return;
     context_.loop.post([this] {
         turn_posted_ = false;

@@ -11,6 +11,7 @@
 #include "protocol/base/random.h"
 #include "protocol/base/ring.h"
 
+#include <array>
 #include <atomic>
 #include <cstdint>
 #include <functional>
@@ -106,6 +107,8 @@ private:
 
     void open_session(Arrival&& arrival);
     void receive_effects();
+    void end_of_read(SessionId reader, Time now);
+    void post_turn();
     void submit_commands(Time now);
     void apply_effects(Time now);
     void flush_touched(Time now);
@@ -132,6 +135,8 @@ private:
     MessagePool pool_;
     CommandBatch commands_;
     bool turn_posted_ = false;
+    /// These are the last two sessions whose sockets were read, the latest first.
+    std::array<SessionId, 2> last_readers_{};
 
     std::mutex mailbox_mutex_;
     EffectBatch mailbox_;  // guarded by mailbox_mutex_ unless inline
