@@ -2,10 +2,12 @@
 //
 //   floor PORT FILE
 //
-// One thread moves the messages of one producer to one consumer. It sends the same bytes as a
-// broker, in as few system calls as possible. Before a confirm, persistent messages are written to
-// the preallocated FILE and synced. There are no queues, permissions, limits or errors. A client
-// that sends invalid AMQP can crash it, so it listens only on 127.0.0.1.
+// One thread moves the messages of all producers to one consumer, and direct replies to one caller.
+// It sends the same bytes as a broker, in as few system calls as possible: it reads all sockets that
+// are ready, and then sends once to each client. Before their confirms, the persistent messages of
+// such a round are written to the preallocated FILE and synced together. Without a consumer, it
+// keeps messages in memory for basic.get. There are no permissions, limits or errors. A client that
+// sends invalid AMQP can crash it, so it listens only on 127.0.0.1.
 #include "broker/session/session_options.h"
 #include "protocol/amqp/frame_decoder.h"
 #include "protocol/amqp/method_frame.h"
@@ -16,7 +18,7 @@
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <netinet/tcp.h>
-#include <poll.h>
+#include <sys/epoll.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
 
@@ -26,6 +28,8 @@
 #include <deque>
 #include <memory>
 #include <optional>
+#include <unordered_map>
+#include <utility>
 #include <vector>
 
 namespace {
@@ -44,6 +48,8 @@ constexpr std::size_t kSharedFrom = 16 * kKiB;
 constexpr std::size_t kSendBytes = 256 * kKiB;
 constexpr std::size_t kSendPieces = 64;
 constexpr ByteView kConsumerTag = "floor";
+constexpr ByteView kReplyTo = "amq.rabbitmq.reply-to";
+constexpr std::size_t kReadyMax = 256;
 constexpr std::size_t kFileBytes = 64 * kKiB * kKiB;
 
 constexpr std::uint32_t key_of(std::uint16_t class_id, std::uint16_t method_id) {
@@ -58,25 +64,30 @@ class SyncedFile {
 public:
     explicit SyncedFile(const char* path)
         : file_(::open(path, O_RDWR | O_CREAT | O_CLOEXEC, 0600)) {
-        const Bytes zeros(kReadBytes, '\0');
-        for (std::size_t at = 0; at < kFileBytes; at += zeros.size()) put(zeros, at);
-        ASSERT(::fsync(file_.get()) == 0);
+        const Bytes zeros(kFileBytes, '\0');
+        add(zeros);
+        sync();
     }
-    void append(ByteView bytes) {
-        if (end_ + bytes.size() > kFileBytes) end_ = 0;
-        put(bytes, end_);
-        end_ += bytes.size();
-        ASSERT(::fdatasync(file_.get()) == 0);
+    /// The bytes must stay valid until the next sync().
+    void add(ByteView bytes) {
+        pieces_.push_back({const_cast<char*>(bytes.data()), bytes.size()});
+        bytes_ += bytes.size();
+    }
+    void sync() {
+        if (pieces_.empty()) return;
+        if (end_ + bytes_ > kFileBytes) end_ = 0;
+        const auto count = static_cast<int>(pieces_.size());
+        const ssize_t size =
+            ::pwritev(file_.get(), pieces_.data(), count, static_cast<off_t>(end_));
+        ASSERT(size == static_cast<ssize_t>(bytes_) && ::fdatasync(file_.get()) == 0);
+        end_ += std::exchange(bytes_, 0);
+        pieces_.clear();
     }
 
 private:
-    void put(ByteView bytes, std::size_t at) const {
-        const ssize_t written =
-            ::pwrite(file_.get(), bytes.data(), bytes.size(), static_cast<off_t>(at));
-        ASSERT(written == static_cast<ssize_t>(bytes.size()));
-    }
-
     OwnedFd file_;
+    std::vector<iovec> pieces_;
+    std::size_t bytes_ = 0;
     std::size_t end_ = 0;
 };
 
@@ -135,6 +146,7 @@ struct Message {
     std::size_t route = 0;
     std::size_t route_bytes = 0;
     bool persistent = false;
+    bool is_reply = false;
 
     void move_by(std::size_t bytes) {
         begin -= bytes;
@@ -179,9 +191,11 @@ struct Connection {
     std::size_t taken = 0;
     std::size_t end = 0;
     bool greeted = false;
+    bool is_read = true;
 
     bool confirms = false;
     std::uint64_t published = 0;
+    std::uint64_t confirmed = 0;
     /// These messages wait for the consumer.
     std::deque<Message> waiting;
 
@@ -215,6 +229,7 @@ std::optional<Message> publish_at(const Connection& from, std::size_t at) {
     // A reserved number follows the method's IDs, and a byte of flags follows the names.
     message.route = at + amqp::kFrameHeaderBytes + 6;
     message.route_bytes = method - amqp::kFrameOverheadBytes - 7;
+    message.is_reply = ByteView(bytes + message.route, message.route_bytes).ends_with(kReplyTo);
     message.content = at + method;
     message.end = message.content + header;
     const char* const payload = bytes + message.content + amqp::kFrameHeaderBytes;
@@ -243,45 +258,66 @@ public:
         ASSERT(
             ::bind(listener_.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) == 0 &&
             ::listen(listener_.get(), 1024) == 0);
+        watch(EPOLL_CTL_ADD, listener_.get(), EPOLLIN);
     }
 
     [[noreturn]] void run() {
-        std::vector<pollfd> ready;
+        std::array<epoll_event, kReadyMax> events{};
         for (;;) {
-            ready.assign(1, {listener_.get(), POLLIN, 0});
-            for (const auto& one : connections_) {
-                const bool read = one->taken - one->begin() < kWaitingMax;
-                ready.push_back({one->socket.get(), static_cast<short>(read ? POLLIN : 0), 0});
+            const int count = ::epoll_wait(epoll_.get(), events.data(), kReadyMax, -1);
+            for (int i = 0; i < count; ++i) {
+                const int socket = events[static_cast<std::size_t>(i)].data.fd;
+                socket == listener_.get() ? accept() : receive(connections_.at(socket));
             }
-            (void)::poll(ready.data(), ready.size(), -1);
-            for (std::size_t i = 1; i < ready.size(); ++i)
-                if (ready[i].revents) receive(*connections_[i - 1]);
-            std::erase_if(connections_, [](const auto& one) { return one->socket.get() < 0; });
-            if (ready[0].revents) accept();
+            end_round();
         }
     }
 
 private:
-    void accept() {
-        auto fresh = std::make_shared<Connection>();
-        fresh->socket = OwnedFd(::accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC));
-        connections_.push_back(std::move(fresh));
+    void watch(int operation, int socket, std::uint32_t events) const {
+        epoll_event event{events, {.fd = socket}};
+        ASSERT(::epoll_ctl(epoll_.get(), operation, socket, &event) == 0);
     }
 
-    void receive(Connection& from) {
-        compact_input(from);
-        char* const to = from.bytes.get() + from.end;
-        const ssize_t got =
-            ::recv(from.socket.get(), to, std::min(kReadBytes, from.capacity - from.end), 0);
+    void accept() {
+        const int socket = ::accept4(listener_.get(), nullptr, nullptr, SOCK_CLOEXEC);
+        connections_[socket] = std::make_shared<Connection>();
+        connections_[socket]->socket = OwnedFd(socket);
+        watch(EPOLL_CTL_ADD, socket, EPOLLIN);
+    }
+
+    void receive(const std::shared_ptr<Connection>& from) {
+        compact_input(*from);
+        const std::size_t room = std::min(kReadBytes, from->capacity - from->end);
+        const ssize_t got = ::recv(from->socket.get(), from->bytes.get() + from->end, room, 0);
         if (got <= 0) {
+            if (consumer_ == from.get()) consumer_ = nullptr;
+            if (caller_ == from.get()) caller_ = nullptr;
             // The connection's messages may still wait for the consumer.
-            if (consumer_ == &from) consumer_ = nullptr;
-            from.socket = OwnedFd();
+            const OwnedFd socket = std::move(from->socket);
+            connections_.erase(socket.get());
             return;
         }
-        from.end += static_cast<std::size_t>(got);
-        handle_frames(from);
-        if (producer_) deliver(*producer_);
+        from->end += static_cast<std::size_t>(got);
+        const bool was_listed = !from->waiting.empty();
+        handle_frames(*from);
+        if (!was_listed && !from->waiting.empty()) producers_.push_back(from);
+    }
+
+    void end_round() {
+        for (const auto& producer : producers_) deliver(*producer);
+        flush_deliveries();
+        file_.sync();
+        for (const auto& producer : producers_) {
+            const int socket = producer->socket.get();
+            if (socket < 0) continue;
+            if (producer->confirms && producer->confirmed != producer->published)
+                confirm(*producer);
+            const bool is_read = producer->taken - producer->begin() < kWaitingMax;
+            if (std::exchange(producer->is_read, is_read) != is_read)
+                watch(EPOLL_CTL_MOD, socket, is_read ? EPOLLIN : 0U);
+        }
+        std::erase_if(producers_, [](const auto& producer) { return producer->waiting.empty(); });
     }
 
     static void compact_input(Connection& of) {
@@ -310,7 +346,6 @@ private:
             output_.append(start_);
         }
         const std::size_t first = from.taken;
-        const std::uint64_t published = from.published;
         bool to_sync = false;
         while (const std::size_t size = frame_at(from, from.taken)) {
             const char* const frame = from.bytes.get() + from.taken;
@@ -332,47 +367,57 @@ private:
             else
                 answer(from, load_big_endian<std::uint16_t>(frame + 1), payload);
         }
-        if (from.published != published) {
-            keep_producer(from);
-            if (from.confirms) confirm(from, first, to_sync);
-        }
+        if (from.confirms && to_sync) file_.add({from.bytes.get() + first, from.taken - first});
         output_.send(from.socket.get());
     }
 
-    void confirm(Connection& from, std::size_t first, bool to_sync) {
-        if (to_sync) file_.append({from.bytes.get() + first, from.taken - first});
-        amqp::put_ack_frame(output_.reserve(), 1, from.published, true);
+    void confirm(Connection& to) {
+        to.confirmed = to.published;
+        amqp::put_ack_frame(output_.reserve(), 1, to.confirmed, true);
         output_.commit(amqp::kAckFrameBytes);
-    }
-
-    void keep_producer(Connection& from) {
-        if (producer_.get() == &from) return;
-        producer_ = *std::ranges::find(connections_, &from, &std::shared_ptr<Connection>::get);
+        output_.send(to.socket.get());
     }
 
     void deliver(Connection& from) {
-        if (!consumer_) return;
-        while (!from.waiting.empty() && consumer_->has_credit()) {
+        for (; !from.waiting.empty(); from.waiting.pop_front()) {
             const Message& message = from.waiting.front();
             const char* const bytes = from.bytes.get();
+            const ByteView content(bytes + message.content, message.end - message.content);
+            Connection* const to = message.is_reply ? caller_ : consumer_;
+            if (to == nullptr) {
+                backlog_.emplace_back(content);
+                continue;
+            }
+            if (!to->has_credit()) return;
+            if (to != receiver_ || output_.full()) flush_deliveries();
+            receiver_ = to;
             const auto exchange = static_cast<std::uint8_t>(bytes[message.route]);
             const char* const key = bytes + message.route + 1 + exchange;
             prefix_.put(
                 output_.reserve(),
-                ++consumer_->sent,
+                ++to->sent,
                 false,
                 ShortView::sized(bytes + message.route + 1, exchange),
                 ShortView::sized(key + 1, static_cast<std::uint8_t>(*key)));
             output_.commit(prefix_.frame_bytes(exchange, message.route_bytes - exchange - 2));
-            const ByteView content(bytes + message.content, message.end - message.content);
-            if (content.size() < kSharedFrom)
-                output_.append(content);
-            else
-                output_.add(content);
-            from.waiting.pop_front();
-            if (output_.full()) output_.send(consumer_->socket.get());
+            content.size() < kSharedFrom ? output_.append(content) : output_.add(content);
         }
-        output_.send(consumer_->socket.get());
+    }
+
+    void flush_deliveries() {
+        if (const Connection* const to = std::exchange(receiver_, nullptr))
+            output_.send(to->socket.get());
+    }
+
+    /// Requires a message below kSharedFrom.
+    void get(Connection& to, std::uint16_t channel, const amqp::BasicGet& asked) {
+        if (backlog_.empty()) return send_method(channel, amqp::BasicGetEmpty{});
+        amqp::BasicGetOk got;
+        got.delivery_tag = ++to.sent;
+        got.routing_key = asked.queue;
+        send_method(channel, got);
+        output_.append(backlog_.front());
+        backlog_.pop_front();
     }
 
     void send_method(std::uint16_t channel, const amqp::Method& method) {
@@ -390,19 +435,28 @@ private:
             to.prefetch = qos->prefetch_count;
         if (const auto* const consume = std::get_if<amqp::BasicConsume>(&*method)) {
             to.no_ack = consume->no_ack;
-            consumer_ = &to;
+            (consume->queue == kReplyTo ? caller_ : consumer_) = &to;
         }
+        if (const auto* const asked = std::get_if<amqp::BasicGet>(&*method))
+            get(to, channel, *asked);
+        if (std::holds_alternative<amqp::QueueDelete>(*method)) backlog_.clear();
     }
 
     SyncedFile file_;
+    OwnedFd epoll_{::epoll_create1(EPOLL_CLOEXEC)};
     OwnedFd listener_;
     Output output_;
     const Bytes start_ = broker::connection_start({}, false, false);
     const amqp::DeliverPrefix prefix_{1, kConsumerTag};
-    std::vector<std::shared_ptr<Connection>> connections_;
-    /// This connection published last. It may have been closed since.
-    std::shared_ptr<Connection> producer_;
+    std::unordered_map<int, std::shared_ptr<Connection>> connections_;
+    /// These connections have waiting messages. They may have been closed.
+    std::vector<std::shared_ptr<Connection>> producers_;
     Connection* consumer_ = nullptr;
+    Connection* caller_ = nullptr;
+    /// The deliveries in output_ are for this connection.
+    Connection* receiver_ = nullptr;
+    /// These are the header and body frames of the messages that found no consumer.
+    std::deque<Bytes> backlog_;
 };
 
 }  // namespace
