@@ -4,7 +4,7 @@ include(${CMAKE_CURRENT_SOURCE_DIR}/fuzz/leveret_fuzz.cmake)
 
 # The folders of unit tests mirror those of the source.
 foreach(folder protocol storage cluster broker simulation fuzz tidy lint runner integration explore
-        ledger kit packaging conformance)
+        ledger cost kit packaging conformance)
     add_subdirectory(${folder})
 endforeach()
 
