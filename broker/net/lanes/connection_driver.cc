@@ -22,6 +22,9 @@ namespace {
 /// Rounds of encoding and sending in one turn; each is one gathered write (at most 256 KB).
 constexpr int kFlushRounds = 4;
 
+/// Output of this size is worth a send of its own.
+constexpr std::size_t kHeldBytesMax = 16 * 1024;
+
 constexpr std::size_t kTlsRecordBytes = 16 * 1024;
 static_assert(kTlsRecordBytes <= LaneContext::kReadBytes);
 
@@ -98,6 +101,10 @@ bool ConnectionDriver::flush(Time now) {
         // Even without a socket that takes bytes, the session may have commands for the core.
         session_->end_of_turn(now);
         if (gone_ || waiting_writable_ || unheard_ || output_.empty()) return false;
+        if (lane_.holds_for && *lane_.holds_for != id_ && output_.size() < kHeldBytesMax) {
+            if (!std::exchange(is_held, true)) lane_.held.push_back(id_);
+            return false;
+        }
         const ssize_t sent = send_output();
         if (sent < 0) {
             if (errno == EINTR) continue;
@@ -174,7 +181,6 @@ void ConnectionDriver::set_silent(bool silent, Time now) {
 }
 
 bool ConnectionDriver::has_input() {
-    if (touched) return true;
     if (gone_ || unheard_ || !session_->wants_read()) return false;
     // A client with Nagle's algorithm keeps small writes until the earlier ones are acknowledged.
     const int on = 1;

@@ -42,6 +42,10 @@ struct LaneContext {
     bool out_of_credit = false;
     /// The drivers that have something to flush or to check at the end of the turn.
     std::vector<ConnectionDriver*> touched = {};
+    /// During this reader's turn, the others hold their small output (Lane::end_of_read).
+    std::optional<SessionId> holds_for = {};
+    /// These connections have small output that waits for the following reads.
+    std::vector<SessionId> held = {};
 };
 
 /// Lane's thread only.
@@ -85,7 +89,7 @@ public:
     void cut(Time now);
     /// While it is silent, nothing is sent, no timer runs, and the session gets no input.
     void set_silent(bool silent, Time now);
-    /// Returns true if input that the client has already sent will still reach the core.
+    /// Returns true if the session will read input that the client has already sent.
     bool has_input();
     bool is_gone() const { return gone_; }
 
@@ -96,6 +100,7 @@ public:
     // Kept for the lane.
     bool touched = false;
     bool in_queue = false;
+    bool is_held = false;
     std::optional<Milliseconds> scheduled;
 
 private:

@@ -3,7 +3,6 @@
 #include "protocol/base/assert.h"
 #include "storage/named_thread.h"
 
-#include <algorithm>
 #include <span>
 #include <utility>
 
@@ -18,8 +17,8 @@ constexpr int kTurnRounds = 4;
 constexpr std::size_t kTurnSentBytes = 8 * 1024 * 1024;
 constexpr std::size_t kLittleBytes = 16 * 1024;
 
-/// Reads share a turn until they have brought this much input.
-constexpr std::size_t kSharedReadBytes = 32 * 1024;
+/// After output was held in vain, so many reads send theirs at once.
+constexpr int kUnheldReads = 16;
 
 void append(EffectBatch& to, EffectBatch& from) {
     if (to.empty()) {
@@ -205,20 +204,33 @@ void Lane::touch_all() {
     end_of_turn(clock_.now());
 }
 
-/// Sockets that are ready together share a turn, so that a consumer gets the messages of all in one
-/// send. Asio polls once more before a posted turn, which one or two clients that take turns would
-/// pay for with each message, and without any gain.
+/// Each read has its own turn, so that the core sees the clients' input in its order. But sockets
+/// that are ready together share their sends: output for other connections is held until a posted
+/// turn. Asio polls once more before that turn, so holding pauses when no other read has come.
 void Lane::end_of_read(SessionId reader, Time now) {
-    const bool is_crowded = reader != last_readers_[0] && reader != last_readers_[1];
-    if (reader != last_readers_[0]) last_readers_ = {reader, last_readers_[0]};
-    if (is_crowded && context_.read_bytes < std::min(kSharedReadBytes, core_.read_bytes_max()))
-        post_turn();
+    holding_pays_ |= !context_.held.empty();
+    if (unheld_reads_ > 0)
+        --unheld_reads_;
     else
-        end_of_turn(now);
+        context_.holds_for = reader;
+    end_of_turn(now);
+    context_.holds_for.reset();
+}
+
+void Lane::release_held() {
+    if (!std::exchange(holding_pays_, false)) unheld_reads_ = kUnheldReads;
+    for (const SessionId id : context_.held) {
+        ConnectionDriver* const driver = find(id);
+        if (!driver) continue;
+        driver->is_held = false;
+        driver->touch();
+    }
+    context_.held.clear();
 }
 
 void Lane::end_of_turn(Time now) {
     context_.sent_bytes = 0;
+    if (!context_.holds_for && !context_.held.empty()) release_held();
     const auto is_done = [&] {
         return commands_.empty() && incoming_.empty() && context_.touched.empty();
     };
@@ -229,10 +241,7 @@ void Lane::end_of_turn(Time now) {
         if (is_done()) break;
     }
     if (!queued_.empty()) flush_queued(now);
-    if (!is_done() || !queued_.empty()) post_turn();
-}
-
-void Lane::post_turn() {
+    if (is_done() && queued_.empty() && context_.held.empty()) return;
     if (std::exchange(turn_posted_, true)) return;
     context_.loop.post([this] {
         turn_posted_ = false;

@@ -11,7 +11,6 @@
 #include "protocol/base/random.h"
 #include "protocol/base/ring.h"
 
-#include <array>
 #include <atomic>
 #include <cstdint>
 #include <functional>
@@ -108,7 +107,7 @@ private:
     void open_session(Arrival&& arrival);
     void receive_effects();
     void end_of_read(SessionId reader, Time now);
-    void post_turn();
+    void release_held();
     void submit_commands(Time now);
     void apply_effects(Time now);
     void flush_touched(Time now);
@@ -135,8 +134,9 @@ private:
     MessagePool pool_;
     CommandBatch commands_;
     bool turn_posted_ = false;
-    /// These are the last two sessions whose sockets were read, the latest first.
-    std::array<SessionId, 2> last_readers_{};
+    /// Another read has come while output was held.
+    bool holding_pays_ = false;
+    int unheld_reads_ = 0;
 
     std::mutex mailbox_mutex_;
     EffectBatch mailbox_;  // guarded by mailbox_mutex_ unless inline
