@@ -66,9 +66,13 @@ void StoredMessages::on_committed(Lsn lsn, Seq commit_end) {
         return;
     }
     if (commits.size() >= kCommitsMax) {
-        // Every other entry is dropped. The rest is less precise, but still correct.
-        for (std::size_t i = 1; i < commits.size(); i += 2) commits[i / 2] = commits[i];
-        commits.resize(commits.size() / 2);
+        // Fewer entries are less precise, but still correct. They must cover the whole journal
+        // evenly, because only old ones are ever retired.
+        const Seq step = (commits.back().second - commits.front().second) / (kCommitsMax / 2) + 1;
+        std::size_t kept = 0;
+        for (const auto& commit : commits)
+            if (commit.second >= commits[kept].second + step) commits[++kept] = commit;
+        commits.resize(kept + 1);
     }
     commits.emplace_back(lsn, commit_end);
 }
