@@ -106,6 +106,8 @@ struct ChannelState {
     Bytes last_queue;
     /// See Publishing::import_message.
     bool refuses_moves = false;
+    /// See Publish::depends_on.
+    std::uint64_t last_nacked = 0;
     RouteCache route_cache;
 
     /// Its consumer of amq.rabbitmq.reply-to, 0 = none, and the name that leads to it.

@@ -29,7 +29,8 @@ inline void confirm_publish(
     core.waiters.add_confirm(core.commits.ticket(), key_of(channel), seqno);
 }
 
-inline void nack_publish(CoreContext& core, const ChannelState& channel, std::uint64_t seqno) {
+inline void nack_publish(CoreContext& core, ChannelState& channel, std::uint64_t seqno) {
+    channel.last_nacked = seqno;
     core.effects(channel.session->lane).push_back(nack(channel, seqno));
 }
 

@@ -3,6 +3,7 @@
 #include "broker/core/api/tables.h"
 #include "broker/core/context/ignored_deduplication.h"
 #include "broker/core/delivery/deduplication.h"
+#include "broker/core/delivery/resent_publishes.h"
 #include "broker/core/queue/key_table.h"
 #include "broker/core/topology/queue_arguments.h"
 
@@ -201,7 +202,10 @@ bool QueueLimits::end_turn(Queue& queue) {
 }
 
 bool QueueLimits::has_room_for(const Queue& queue, const Message& message) const {
-    return !over_length(queue, 1, message.body().size());
+    // A new leader counts unacknowledged messages as ready until their consumers have claimed them.
+    // That must not make a subscriber miss a message of which the publisher learns nothing.
+    return !over_length(queue, 1, message.body().size()) ||
+           (is_subscriber_queue(queue.entry) && awaits_claims(queue, core_.now.monotonic));
 }
 
 void QueueLimits::arm_ack_timeout(Queue& queue) {

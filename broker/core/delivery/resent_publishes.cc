@@ -41,28 +41,30 @@ void mark_publish(CoreContext& core, const Route& route, MessagePtr& message) {
     const bool may_repeat =
         repeatable_id(headers) != 0 && (core.clustered() || headers.find(kRetainHeader) ||
                                         std::ranges::any_of(route.queues, has_filter));
-    if (!may_repeat && !(route.size() > 1 && has_rejecting_queue(route))) return;
+    const bool needs_one_taker = route.size() > 1 && has_rejecting_queue(route);
+    if (!may_repeat && !needs_one_taker) return;
     amqp::Table marked = headers_as_seen(*message);
-    marked.add_bool(ShortView::asserted(kPublishMark), true);
+    marked.add_bool(ShortView::asserted(kPublishMark), needs_one_taker);
     amqp::PropertiesBuilder properties{amqp::Properties(message->properties())};
     message = with_properties(core.pool, *message, properties.set_headers(marked).build());
     message.mutable_get()->hide_bcc();
 }
 
 Acceptance PublishMark::acceptance(std::span<Queue* const> rejecting, std::size_t offered) const {
-    if (rejecting.empty()) return Acceptance::taken;
+    if (!needs_one_taker) return rejecting.empty() ? Acceptance::taken : Acceptance::refused;
     const auto is_subscribers = [](const Queue* queue) {
         return is_subscriber_queue(queue->entry);
     };
-    if (!is_present || !std::ranges::all_of(rejecting, is_subscribers)) return Acceptance::refused;
+    if (!std::ranges::all_of(rejecting, is_subscribers)) return Acceptance::refused;
     return rejecting.size() < offered ? Acceptance::taken : Acceptance::passed_over;
 }
 
 PublishMark mark_of(const Message& message) {
     if (!message.hides_bcc() || message.provenance() == Provenance::moved) return {};
     const amqp::TableView headers = header_view(message);
-    if (!headers.find(kPublishMark)) return {};
-    PublishMark out{true, std::nullopt};
+    const auto mark = headers.find(kPublishMark);
+    if (!mark) return {};
+    PublishMark out{mark->boolean().value_or(false), std::nullopt};
     if (const std::uint64_t id = repeatable_id(headers))
         out.identity = DeduplicationKey{id & DeduplicationId::kFirstWordMask, id};
     return out;

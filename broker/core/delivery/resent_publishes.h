@@ -17,14 +17,15 @@ namespace lvt::broker {
 /// Says how the queues of one shard or node have answered a publish.
 enum class Acceptance : std::uint8_t {
     taken,
-    /// All are full queues of subscribers. The publish fails unless a queue elsewhere takes it.
+    /// All are deleted, or are full queues of subscribers. The publish fails unless a queue elsewhere takes it.
     passed_over,
     /// The publish fails.
     refused,
 };
 
 struct PublishMark {
-    bool is_present = false;
+    /// The message has several queues, of which at least one rejects publishes when it is full.
+    bool needs_one_taker = false;
     std::optional<DeduplicationKey> identity;
 
     /// Judges a publish that was offered to so many queues, of which these have rejected it.

@@ -41,6 +41,8 @@ MessagePtr with_owner(MessagePool& pool, const VirtualHost& vhost, const Message
         if (!accepted) return nack_publish(core_, channel, command.publish_seqno);
         confirm_publish(core_, channel, command.publish_seqno, false);
     };
+    if (command.depends_on > 0 && channel.last_nacked >= command.publish_seqno - command.depends_on)
+        return reply(false);
     const VirtualHost& vhost = *channel.session->vhost;
     const ByteView name = command.message->exchange();
     const bool has_owner = name == ByteView(kSessionTable) &&

@@ -31,8 +31,8 @@ struct RemoteWait {
     std::size_t awaited = 0;
     /// Of a publish: a queue refused it, or its node is gone.
     bool refused = false;
-    /// This many parts of a publish may still pass its message over, without the publish failing.
-    std::size_t spare_parts = 0;
+    /// So many parts have not passed the message over. It is 0 unless PublishMark::needs_one_taker.
+    std::size_t takers = 0;
     /// What happens then, when its ticket is durable too. Nothing where nobody cares any more.
     std::optional<Waiter> then;
 };

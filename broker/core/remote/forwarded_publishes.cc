@@ -62,9 +62,11 @@ ForwardedPublishes::Published ForwardedPublishes::publish(
     const ShardPublish& item, ClusterNode from) {
     // A duplicate counts as stored, because the original may not be replicated yet. Writes to a
     // table come again in their order, so applying them twice has the same result.
-    if (!shards_.is_news(item.shard, from, item.mark, core_.commits.messages_added()) &&
-        !writes_table(core_.topology, item)) {
-        // The log does not record whether a full queue rejected the original.
+    const bool is_news =
+        shards_.is_news(item.shard, from, item.mark, core_.commits.messages_added());
+    if (!is_news && !writes_table(core_.topology, item)) {
+        if (shards_.was_accepted(item.shard, from, item.mark)) return {Acceptance::taken, true};
+        // The log records only the last rejection, so a full queue may have rejected the original.
         std::vector<Queue*> may_have_rejected;
         for (const storage::QueueUid uid : item.queues) {
             Queue* const queue = core_.topology.find_queue(uid);
@@ -79,7 +81,10 @@ ForwardedPublishes::Published ForwardedPublishes::publish(
     message.mutable_get()->set_published_at_ms(core_.wall_ms());
     // A node of version 0.2.0 forwards transient messages as they are.
     if (!message->persistent()) message.mutable_get()->keep();
-    return publish(item.queues, message);
+    const Published out = publish(item.queues, message);
+    if (is_news)
+        shards_.note_answer(item.shard, from, item.mark, out.acceptance == Acceptance::taken);
+    return out;
 }
 
 bool ForwardedPublishes::refuses_import(

@@ -38,11 +38,8 @@ std::optional<AwaitedPublish::Run> take_out(RemoteNode& peer, std::uint64_t numb
     return AwaitedPublish::Run{key, {seqno, seqno}};
 }
 
-bool use_spare_part(RemoteWait& wait) {
-    if (wait.spare_parts == 0) return false;
-    --wait.spare_parts;
-    return true;
-}
+/// Counts a part that has passed the message over. Returns true if another part may have taken it.
+bool has_other_taker(RemoteWait& wait) { return wait.takers > 0 && --wait.takers > 0; }
 
 }  // namespace
 
@@ -131,7 +128,7 @@ void PublishConfirms::finish_publish(AwaitedPublish& done, bool lost) {
     if (const auto* const run = std::get_if<AwaitedPublish::Run>(&done.what))
         send(run->channel, run->seqnos, lost || done.is_passed_over);
     else if (const auto* const wait = std::get_if<RemoteWaitPtr>(&done.what))
-        answered(*wait, lost || (done.is_passed_over && !use_spare_part(**wait)));
+        answered(*wait, lost || (done.is_passed_over && !has_other_taker(**wait)));
     else
         mover_.finish_move(std::get<RemoteMove>(done.what));
 }
@@ -189,6 +186,8 @@ void PublishConfirms::lose_publishes(RemoteNode& peer) {
 }
 
 void PublishConfirms::miss_transient(cluster::NodeId node, AwaitedPublish publish) {
+    if (const auto* const wait = std::get_if<RemoteWaitPtr>(&publish.what))
+        publish.is_passed_over |= (*wait)->takers > 0;
     Outage& outage = outages_[node];
     if (outage.has_exited || core_.now.monotonic >= outage.deleted_by)
         return finish_publish(publish, !outage.has_exited);

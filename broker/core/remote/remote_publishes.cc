@@ -101,10 +101,10 @@ bool RemotePublishes::publish(
     const bool refused = parts.refused || (takers == 0 && !may_be_dead);
     const std::uint64_t seqno = transaction ? 0 : command.publish_seqno;
     RemoteWaitPtr wait = transaction ? *transaction : nullptr;
-    // One answer decides alone, unless a queue of this node can make up for its passing over.
-    if (seqno && !refused && takers > 1 && (stored || count > 1 || mark_of(*message).is_present)) {
+    const bool needs_one_taker = message->hides_bcc() && mark_of(*message).needs_one_taker;
+    if (seqno && !refused && count > 0 && (stored || count > 1 || needs_one_taker)) {
         wait = confirm_when_all(channel, seqno, stored);
-        wait->spare_parts = takers - 1;
+        if (needs_one_taker) wait->takers = takers;
     }
     send_parts(parts, channel, wait, refused || wait ? 0 : seqno);
     if (may_be_dead && wait) {

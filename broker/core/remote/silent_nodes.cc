@@ -19,8 +19,10 @@ bool is_of_clean_subscriber(const QueueEntry* queue) {
 }  // namespace
 
 void SilentNodes::on_publish(RemoteNode& peer) {
-    for (const storage::QueueUid uid : peer.outgoing.queues)
-        if (!is_of_clean_subscriber(core_.topology.find_entry(uid))) return;
+    for (const storage::QueueUid uid : peer.outgoing.queues) {
+        const QueueEntry* const queue = core_.topology.find_entry(uid);
+        if (!is_of_clean_subscriber(queue) || queue->settings.rejects_when_full()) return;
+    }
     Watch& watch = watches_[peer.id];
     watch.peer = &peer;
     note_answers(watch);

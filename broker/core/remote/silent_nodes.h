@@ -4,6 +4,7 @@
 // If the node answers nothing for two seconds, and the majority is still reachable, the publishes
 // that wait only for these subscribers are confirmed. They still arrive if the node returns. If its
 // stream ends instead, the subscribers' queues are deleted, so none stays connected across a gap.
+// A queue that rejects publishes when it is full is exempt, because only its node knows the answer.
 #pragma once
 
 #include "broker/core/api/admin_request.h"

@@ -3,12 +3,16 @@
 #include "protocol/base/byte_reader.h"
 #include "protocol/base/byte_writer.h"
 
+#include <algorithm>
+
 namespace lvt::broker {
 
 namespace {
 
 constexpr std::size_t kMarkBytes = 24;
 constexpr std::size_t kTrailerBytes = 12;
+
+cluster::NodeId rejections_of(cluster::NodeId node) { return cluster::NodeId{~node.value()}; }
 
 }  // namespace
 
@@ -67,6 +71,19 @@ bool TakenPublishes::take(cluster::NodeId node, AppliedLog::Mark mark, std::uint
     if (!unwritten_.empty() && unwritten_.back().position == position) unwritten_.pop_back();
     unwritten_.push_back({node, mark, position});
     return true;
+}
+
+void TakenPublishes::note_answer(cluster::NodeId node, AppliedLog::Mark mark, bool is_accepted) {
+    // A mark that is written too early only makes more publishes doubtful.
+    AppliedLog::Mark& doubtful = written_[rejections_of(node)];
+    if (doubtful.starts != mark.starts) doubtful = {mark.starts, mark.number - 1};
+    if (!is_accepted) doubtful.number = std::max(doubtful.number, mark.number);
+}
+
+bool TakenPublishes::was_accepted(cluster::NodeId node, AppliedLog::Mark mark) const {
+    const auto doubtful = written_.find(rejections_of(node));
+    return doubtful != written_.end() && doubtful->second.starts == mark.starts &&
+           doubtful->second.number < mark.number;
 }
 
 const PublishMarks& TakenPublishes::marks_before(std::uint64_t position) {

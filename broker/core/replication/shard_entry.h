@@ -8,6 +8,9 @@
 //
 //   { u64 node, u64 start number, u64 last publish } * | { u64 0, u64 index, u64 term } *
 //
+// From feature level 0.5 on, each node has a second mark, under the bitwise complement of its ID. All
+// of its publishes after that number were accepted. Earlier versions take it for another node's.
+//
 // Version 0.3.0 reads the bounds as marks of a node 0, and may copy the last one into its entries.
 #pragma once
 
@@ -50,6 +53,10 @@ public:
     /// Returns false for a duplicate. `position` is the number of messages that were added to
     /// commits before this publish.
     bool take(cluster::NodeId node, AppliedLog::Mark mark, std::uint64_t position);
+    /// Records whether the queues have accepted a publish for which take() has returned true.
+    void note_answer(cluster::NodeId node, AppliedLog::Mark mark, bool is_accepted);
+    /// Returns true if the leader that took this publish is known to have accepted it.
+    bool was_accepted(cluster::NodeId node, AppliedLog::Mark mark) const;
     /// Returns the marks of the publishes before `position`.
     const PublishMarks& marks_before(std::uint64_t position);
 

@@ -62,6 +62,12 @@ public:
     bool is_news(ClusterNode from, std::uint64_t mark, std::uint64_t position) {
         return !leads_term_ || taken_.take(from.id, {from.starts, mark}, position);
     }
+    void note_answer(ClusterNode from, std::uint64_t mark, bool is_accepted) {
+        if (leads_term_) taken_.note_answer(from.id, {from.starts, mark}, is_accepted);
+    }
+    bool was_accepted(ClusterNode from, std::uint64_t mark) const {
+        return taken_.was_accepted(from.id, {from.starts, mark});
+    }
     storage::RecordWriter& writer(std::uint64_t written);
     void add_pieces(std::uint64_t written, UnsubmittedEntries::Write write);
     /// Submits the changes of the commit that is being built.

@@ -47,6 +47,17 @@ public:
         Shard* const found = find(shard);
         return !found || found->leadership.is_news(from, mark, position);
     }
+    /// Records in the shard's log whether its queues have accepted a publish that was news.
+    void note_answer(
+        cluster::NodeId shard, ClusterNode from, std::uint64_t mark, bool is_accepted) {
+        // An earlier version would pass the record on without adding its own rejections.
+        Shard* const found = core_.topology.supports(FeatureLevel::v0_5) ? find(shard) : nullptr;
+        if (found) found->leadership.note_answer(from, mark, is_accepted);
+    }
+    /// Returns true if a publish that is no news is known to have been accepted.
+    bool was_accepted(cluster::NodeId shard, ClusterNode from, std::uint64_t mark) const {
+        return find(shard) && find(shard)->leadership.was_accepted(from, mark);
+    }
     /// Returns an id for a body that is written in pieces. It is valid in any shard.
     std::uint64_t new_body_id() override;
     /// Requires that this node is a member of the shard.

@@ -96,14 +96,23 @@ void Inbox::accept(const PublishPacket& packet, ShortView key) {
         !received.contains(packet.id))
         return context_.fail(Reason::receive_maximum_exceeded, "too many publishes await PUBREL");
     if (context_.is_stored && !prepare_identities(packet, key)) return;
-    if (received.insert(packet.id).second) publish(packet, key, true);
+    const bool is_new = received.insert(packet.id).second;
+    if (is_new) publish(packet, key, true);
     // In a cluster, two publishes share no commit.
     if (context_.is_stored && context_.host.is_clustered()) return then(Step::record, packet.id);
-    // A single node writes the ID in the message's commit.
-    if (context_.is_stored)
-        submit(
-            context_.entry(StoredSession::incoming_key(packet.id), StoredSession::kMarker), true);
+    if (context_.is_stored && is_new) record_with_message(packet);
     then(Step::pubrec, packet.id);
+}
+
+/// A single node writes the ID in the message's commit. It must not store the ID of a rejected
+/// message, because after a crash the client's repeat would pass for a duplicate.
+void Inbox::record_with_message(const PublishPacket& packet) {
+    MessagePtr entry =
+        context_.entry(StoredSession::incoming_key(packet.id), StoredSession::kMarker);
+    awaited_.push_back({++last_seqno_, entry.get()});
+    Publish write{context_.core.id(), kPublishChannel, false, last_seqno_, std::move(entry)};
+    write.depends_on = packet.retain ? 2 : 1;
+    context_.link.submit(kPublishChannel, std::move(write));
 }
 
 bool Inbox::prepare_identities(const PublishPacket& packet, ShortView key) {

@@ -96,6 +96,7 @@ private:
     void forget_rejected(PacketId id);
     void refuse(const PublishPacket& packet, Reason reason);
     void publish(const PublishPacket& packet, ShortView key, bool is_confirmed);
+    void record_with_message(const PublishPacket& packet);
     void submit(MessagePtr message, bool is_confirmed, bool is_mandatory = false);
     /// Adds a step that follows the confirms of all earlier commands.
     void then(Step step, PacketId id, Reason reason = Reason::success);

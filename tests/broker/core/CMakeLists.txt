@@ -52,6 +52,7 @@ leveret_test(core_cluster_test
         remote/remote_links_test.cc
         remote/remote_loss_test.cc
         remote/remote_queue_test.cc
+        failover/full_queue_failover_test.cc
         failover/lost_leadership_test.cc
         failover/node_loss_test.cc
         failover/shard_failover_test.cc
@@ -104,6 +105,7 @@ leveret_test(core_unit_test
         queue/queue_order_test.cc
         queue/queue_record_test.cc
         queue/seq_set_test.cc
+        queue/stored_messages_test.cc
         queue/ttl_history_test.cc
         replication/committed_entries_test.cc
         replication/log_salvage_test.cc

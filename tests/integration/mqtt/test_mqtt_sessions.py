@@ -145,6 +145,16 @@ class ExactlyOnce(MqttCase):
         self.done(201, "PUT", "/policies/%2F/full", {"pattern": "full-", "definition": self.FULL})
         self.assertEqual(0x83, self.publish(self.reader, "both"))
 
+    def test_a_rejected_packet_is_no_duplicate_after_a_crash(self):
+        self.disconnect(self.reader)
+        self.done(201, "PUT", "/policies/%2F/full", {"pattern": "reader", "definition": self.FULL})
+        for session in ({"properties": LASTING}, RESUMED):
+            writer = self.client("w", **session)
+            writer.send(writer.publish_bytes(Message("t", "once", 2, False, 9)))
+            self.assertEqual(b"\x83", writer.expect(wire.PUBREC).body[2:3])
+            self.broker.kill()
+            self.broker.start()
+
     def test_a_rejected_packet_is_not_repeated_to_the_subscribers(self):
         channel = self.connect().channel()
         channel.queue_declare("full", arguments={"x-" + k: v for k, v in self.FULL.items()})

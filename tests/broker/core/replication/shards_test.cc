@@ -114,5 +114,24 @@ TEST(TakenPublishes, AnEntryHasTheMarksOfWhatIsWholeInIt) {
     EXPECT_EQ(taken.marks_before(12).at(node).number, 2u);
 }
 
+TEST(TakenPublishes, TheNextLeaderKnowsThatAllAfterTheLastRejectionWereAccepted) {
+    const cluster::NodeId node{2};
+    TakenPublishes first;
+    for (std::uint64_t number = 5; number <= 8; ++number) {
+        ASSERT_TRUE(first.take(node, {1, number}, number));
+        first.note_answer(node, {1, number}, number != 6);
+        EXPECT_EQ(first.was_accepted(node, {1, 5}), number == 5);
+    }
+    Bytes encoded;
+    append_marks(encoded, first.marks_before(9));
+    PublishMarks committed;
+    read_marks(encoded, committed);
+    const TakenPublishes next(committed);
+    EXPECT_FALSE(next.was_accepted(node, {1, 6}));
+    EXPECT_TRUE(next.was_accepted(node, {1, 7}));
+    EXPECT_FALSE(next.was_accepted(node, {2, 7}));
+    EXPECT_FALSE(next.was_accepted(cluster::NodeId{3}, {1, 7}));
+}
+
 }  // namespace
 }  // namespace lvt::broker
