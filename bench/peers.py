@@ -166,6 +166,9 @@ class Floor(OwnBroker):
         self.binary = binary
 
     def takes(self, options):
+        # It syncs after each read, whereas a broker syncs a whole window of confirms at once.
+        if {"--persistent", "--confirm"} <= set(options) and options[options.index("--confirm") + 1] != "1":
+            return False
         return not {"--queues", "--exchange", "--keep", "--stream", "queues"} & set(options)
 
     def command(self):

@@ -28,7 +28,7 @@ SLACK = 20
 
 def toolchain(binary):
     """Names the processor and the compiler, on which the number of instructions depends."""
-    found = re.findall(rb"(GCC|clang)(?:: \([^)\0]*\)| version) (\d+\.\d+)",
+    found = re.findall(rb"(GCC|clang)(?:: \([^)\0]*\)| version) (\d+)",
                        Path(binary).read_bytes())
     compilers = sorted({f"{name.decode()} {version.decode()}" for name, version in found})
     return ", ".join([platform.machine(), *compilers])
@@ -60,7 +60,7 @@ def measure(binary, name):
 def excess(measurements, recorded):
     """Returns the lowest value of each recorded count that no measurement has within its limit.
 
-    A slow machine can only add work to a measurement, so one that is within the limit suffices.
+    The broker's timers add work to some measurements, so one that is within the limit suffices.
     """
     lowest = dict.fromkeys(recorded, float("inf"))
     for one in measurements:

@@ -31,7 +31,6 @@ class Workloads(unittest.TestCase):
         for name, row in RECORDED.items():
             recorded = {count: row[count] for count in counts.COUNTS}
             if row["toolchain"] != toolchain:
-                print(f"{name}: the instructions were recorded for {row['toolchain']}")
                 del recorded["instructions"]
             with self.subTest(name), contextlib.closing(counts.samples(LEVERET, name)) as samples:
                 first = next(samples)
@@ -39,3 +38,5 @@ class Workloads(unittest.TestCase):
                 self.assertGreater(min(first["instructions"], first["system calls"]), 0)
                 too_high = counts.excess(itertools.chain([first], samples), recorded)
                 self.assertEqual({}, too_high, f"recorded: {recorded}")
+        if any(row["toolchain"] != toolchain for row in RECORDED.values()):
+            self.skipTest(f"no instructions are recorded for {toolchain}")

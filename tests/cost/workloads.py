@@ -10,6 +10,8 @@ import itertools
 import os
 import signal
 import struct
+import time
+from pathlib import Path
 
 import mqtt_wire
 from raw_amqp import (FRAME_BODY, FRAME_HEADER, FRAME_METHOD, RawConnection, entry, frame,
@@ -29,9 +31,18 @@ def workload(rounds):
     return register
 
 
+def await_sleep(broker):
+    threads = list(Path(f"/proc/{broker.process.pid}/task").glob("*/stat"))
+    # The second pass finds a thread that one which was read later has woken.
+    while any(one.read_text().rpartition(") ")[2][0] in "RD" for one in threads * 2):
+        time.sleep(0.0002)
+
+
 @contextlib.contextmanager
 def paused(broker):
     """Stops the broker, so that it finds the writes of several clients all at once."""
+    # A stop interrupts each wait, so all threads must have reached theirs in every round.
+    await_sleep(broker)
     broker.process.send_signal(signal.SIGSTOP)
     os.waitid(os.P_PID, broker.process.pid, os.WSTOPPED)
     try:
@@ -90,6 +101,7 @@ def confirmed_and_acked(broker, queues, publishers, batch, size):
 def small_transient(broker):
     receiver, sender = consumer(broker, "q", no_ack=True), RawConnection(broker.host_port)
     while True:
+        await_sleep(broker)
         sender.send(publish_bytes("", "q", bytes(24), persistent=False) * 400)
         await_answers(receiver, deliveries=400)
         yield 400
@@ -115,7 +127,17 @@ def waiting_publishers(broker):
     return confirmed_and_acked(broker, queues=1, publishers=100, batch=1, size=200)
 
 
-@workload(rounds=300)
+@workload(rounds=340)
+def quiet_publishers(broker):
+    receiver = consumer(broker, "q", no_ack=True)
+    for sender in itertools.cycle([RawConnection(broker.host_port) for _ in range(5)]):
+        await_sleep(broker)
+        sender.send(publish_bytes("", "q", bytes(200), persistent=False))
+        await_answers(receiver, deliveries=1)
+        yield 1
+
+
+@workload(rounds=340)
 def direct_reply_to(broker):
     server, caller = consumer(broker, "q", no_ack=True), RawConnection(broker.host_port)
     caller.consume(REPLY_TO, no_ack=True)
@@ -123,8 +145,10 @@ def direct_reply_to(broker):
     request = (method(1, 60, 40, b"\0\0\0" + short_string("q") + b"\0") +
                frame(FRAME_HEADER, 1, header) + frame(FRAME_BODY, 1, bytes(200)))
     while True:
+        await_sleep(broker)
         caller.send(request)
         _, received, _ = (server.read_frame() for _ in range(3))
+        await_sleep(broker)
         server.send(publish_bytes("", received.payload[15:].decode(), bytes(200), persistent=False))
         await_answers(caller, deliveries=1)
         yield 1
@@ -152,6 +176,7 @@ def fan_out(broker):
                       b"\0\0" + table([]), 21)
         receiver.consume(queue, tag=queue, no_ack=True)
     for done in itertools.count(2, 2):
+        await_sleep(broker)
         sender.send(publish_bytes("amq.fanout", "", bytes(200)) * 2)
         await_answers(receiver, deliveries=200)
         await_answers(sender, confirmed=done)
@@ -164,6 +189,7 @@ def stream_append(broker):
     arguments = table([entry("x-queue-type", b"S", long_string("stream"))])
     client.call(50, 10, b"\0\0" + short_string("q") + b"\2" + arguments, 11)
     for done in itertools.count(25, 25):
+        await_sleep(broker)
         client.send(publish_bytes("", "q", bytes(1024)) * 25)
         await_answers(client, confirmed=done)
         yield 25
