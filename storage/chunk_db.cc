@@ -272,6 +272,10 @@ private:
             (void)db_->SetOptions(family(space), change);
         }
     }
+    bool compacts_itself() {
+        const std::lock_guard lock(mutex_);
+        return compacts_itself_;
+    }
     Result<void> repair_all();
     rocksdb::ColumnFamilyHandle* family(Space space) const {
         return families_[static_cast<std::size_t>(space)];
@@ -314,6 +318,8 @@ rocksdb::DBOptions ChunkDbOfRocks::database_options() {
     options.create_missing_column_families = true;
     options.atomic_flush = true;
     options.max_background_jobs = 2;
+    // RocksDB aborts the process if it cannot start one of these threads.
+    options.max_file_opening_threads = 1;
     options.max_open_files = options_.open_tables_max == 0 ? -1 : options_.open_tables_max;
     options.bytes_per_sync = 1 << 20;
     // The default of 4 MB would take the space that a start on full btrfs needs for its writes.
@@ -392,7 +398,8 @@ Result<bool> ChunkDbOfRocks::sweep(bool is_thorough) {
     // A failure does not keep the other key space from freeing space.
     Result<bool> outcome = true;
     for (TableSweeper& sweeper : sweepers_) {
-        const rocksdb::Status status = sweeper.sweep(is_thorough);
+        rocksdb::Status status = sweeper.sweep(is_thorough);
+        if (status.ok() && !compacts_itself()) status = sweeper.merge_small_tables();
         if (status.ok() || outcome.has_error()) continue;
         outcome = status.IsAborted() ? Result<bool>(false) : to_error(status, options_.dir);
     }

@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <span>
 #include <utility>
 
 namespace lvt::storage {
@@ -23,6 +24,10 @@ constexpr std::size_t kTableSamplesMax = 64;
 constexpr std::uint64_t kFirstStratumBytes = 16 << 10;
 /// A table is due if one sample in this many is dead.
 constexpr std::size_t kDeadSampleShare = 4;
+/// Above this number of tables in level 0, small ones are merged.
+constexpr std::size_t kLevel0TablesMax = 8;
+constexpr std::size_t kMergedTables = 4;
+constexpr std::uint64_t kMergedBytesMax = std::uint64_t{64} << 20;
 
 /// Returns the message that is likely to be settled last, or an unknown one if the entry does not
 /// decode.
@@ -133,11 +138,15 @@ std::shared_ptr<rocksdb::TablePropertiesCollectorFactory> make_table_sampler(
 rocksdb::Status TableSweeper::sweep(bool is_thorough) {
     rocksdb::Status outcome;
     for (const DueTable& due : find_due_tables(is_thorough)) {
-        rocksdb::Status status = rewrite(due.file);
+        // A rewrite that lacks space takes it from the store's reserve, so it must free as much.
+        const std::uint64_t dead_bytes = due.file.size - due.live_bytes;
+        if (due.live_bytes > dead_bytes &&
+            due.live_bytes - dead_bytes > free_bytes().value_or(UINT64_MAX))
+            continue;
+        rocksdb::Status status = rewrite({due.file.name}, due.file.level);
         if (status.ok()) continue;
-        // RocksDB reports a table that a compaction has replaced as an invalid argument.
-        if (status.IsAborted() || status.IsInvalidArgument()) {
-            outcome = rocksdb::Status::Aborted();
+        if (status.IsAborted()) {
+            outcome = status;
             continue;
         }
         if (status.IsCorruption() || status.IsPathNotFound())
@@ -145,6 +154,45 @@ rocksdb::Status TableSweeper::sweep(bool is_thorough) {
         return status;
     }
     return outcome;
+}
+
+rocksdb::Status TableSweeper::merge_small_tables() {
+    for (auto files = find_small_tables(); !files.empty(); files = find_small_tables()) {
+        std::vector<std::string> names;
+        names.reserve(files.size());
+        for (const rocksdb::SstFileMetaData& file : files) names.push_back(file.name);
+        rocksdb::Status status = rewrite(names, 0);
+        if (status.ok()) continue;
+        for (const rocksdb::SstFileMetaData& file : files) {
+            if (const auto found = tables_.find(file.file_number); found != tables_.end())
+                found->second.resists_merge |= status.IsCorruption() || status.IsPathNotFound();
+        }
+        return status;
+    }
+    return {};
+}
+
+std::vector<rocksdb::SstFileMetaData> TableSweeper::find_small_tables() {
+    rocksdb::ColumnFamilyMetaData family;
+    db_.GetColumnFamilyMetaData(family_, &family);
+    const std::span<const rocksdb::SstFileMetaData> files = family.levels.front().files;
+    if (files.size() <= kLevel0TablesMax) return {};
+    const auto is_suspect = [this](const rocksdb::SstFileMetaData& file) {
+        const auto found = tables_.find(file.file_number);
+        return found != tables_.end() && (found->second.is_damaged || found->second.resists_merge);
+    };
+    std::span<const rocksdb::SstFileMetaData> best;
+    std::uint64_t least = kMergedBytesMax;
+    for (std::size_t first = 0; first + kMergedTables <= files.size(); ++first) {
+        const auto run = files.subspan(first, kMergedTables);
+        std::uint64_t bytes = 0;
+        for (const rocksdb::SstFileMetaData& file : run) bytes += file.size;
+        if (bytes > least || std::ranges::any_of(run, is_suspect)) continue;
+        least = bytes;
+        best = run;
+    }
+    if (!has_ample_room_for(least)) return {};
+    return {best.begin(), best.end()};
 }
 
 std::vector<TableSweeper::DueTable> TableSweeper::find_due_tables(bool is_thorough) {
@@ -169,7 +217,7 @@ std::vector<TableSweeper::DueTable> TableSweeper::find_due_tables(bool is_thorou
         const std::uint64_t live_bytes = file.size * (all - dead) / all;
         // A table of an earlier version is rewritten once, which gives it samples.
         const bool is_due = dead * kDeadSampleShare >= all || (is_thorough && dead > 0) ||
-                            (table.lacks_samples && has_ample_room_for(file));
+                            (table.lacks_samples && has_ample_room_for(file.size));
         if (is_due) due.push_back({live_bytes, std::move(file)});
     }
     std::ranges::sort(due, {}, &DueTable::live_bytes);
@@ -190,10 +238,10 @@ std::optional<TableSweeper::Table> TableSweeper::load(const rocksdb::LiveFileMet
     return table;
 }
 
-bool TableSweeper::has_ample_room_for(const rocksdb::LiveFileMetaData& file) const {
-    std::uint64_t free_bytes = 0;
-    return db_.GetEnv()->GetFreeSpace(file.directory, &free_bytes).ok() &&
-           free_bytes >= 2 * file.size;
+std::optional<std::uint64_t> TableSweeper::free_bytes() const {
+    std::uint64_t bytes = 0;
+    if (!db_.GetEnv()->GetFreeSpace(db_.GetName(), &bytes).ok()) return std::nullopt;
+    return bytes;
 }
 
 void TableSweeper::update(Sample& sample, const LiveIndex& live) {
@@ -211,11 +259,13 @@ void TableSweeper::update(Sample& sample, const LiveIndex& live) {
     if (!sample.is_dead) sample.witness = filter_.last_live_message(live, sample.key, value);
 }
 
-rocksdb::Status TableSweeper::rewrite(const rocksdb::LiveFileMetaData& file) {
+rocksdb::Status TableSweeper::rewrite(const std::vector<std::string>& names, int level) {
     // The table stays in its level, because a move would also rewrite the tables that it overlaps.
     rocksdb::CompactionOptions options;
     options.compression = rocksdb::kDisableCompressionOption;
-    return db_.CompactFiles(options, family_, {file.name}, file.level);
+    rocksdb::Status status = db_.CompactFiles(options, family_, names, level);
+    // RocksDB reports a table that a compaction has replaced as an invalid argument.
+    return status.IsInvalidArgument() ? rocksdb::Status::Aborted() : status;
 }
 
 }  // namespace lvt::storage

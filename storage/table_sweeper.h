@@ -41,6 +41,9 @@ public:
     /// A damaged table is reported once and then left alone.
     /// In a thorough sweep, any dead share makes a table due.
     rocksdb::Status sweep(bool is_thorough);
+    /// Merges small neighbours in level 0, all of whose tables a read holds open. That is needed
+    /// while RocksDB does not compact by itself. It must follow a sweep, and has the same results.
+    rocksdb::Status merge_small_tables();
 
 private:
     struct Table {
@@ -48,6 +51,8 @@ private:
         /// An earlier version has written the table, so `samples` has only its two ends.
         bool lacks_samples = false;
         bool is_damaged = false;
+        /// A merge of this table and its neighbours has met damage.
+        bool resists_merge = false;
     };
     struct DueTable {
         std::uint64_t live_bytes = 0;
@@ -57,9 +62,14 @@ private:
     std::vector<DueTable> find_due_tables(bool is_thorough);
     /// Returns nothing if the table cannot be opened.
     std::optional<Table> load(const rocksdb::LiveFileMetaData& file) const;
-    bool has_ample_room_for(const rocksdb::LiveFileMetaData& file) const;
+    /// Returns the neighbours in level 0 that are the cheapest to merge, or none if that is not due.
+    std::vector<rocksdb::SstFileMetaData> find_small_tables();
+    std::optional<std::uint64_t> free_bytes() const;
+    bool has_ample_room_for(std::uint64_t bytes) const {
+        return free_bytes().value_or(0) >= 2 * bytes;
+    }
     void update(Sample& sample, const LiveIndex& live);
-    rocksdb::Status rewrite(const rocksdb::LiveFileMetaData& file);
+    rocksdb::Status rewrite(const std::vector<std::string>& names, int level);
 
     rocksdb::DB& db_;
     rocksdb::ColumnFamilyHandle* family_;

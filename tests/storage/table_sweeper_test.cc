@@ -149,20 +149,44 @@ TEST_F(TableSweeperTest, ASharedBodyStaysForItsLastQueueAlthoughAnotherIsForgott
     EXPECT_EQ(entries(Space::bodies), 0u);
 }
 
+TEST_F(TableSweeperTest, SmallTablesDoNotPileUpWithoutCompactions) {
+    fs_.set_capacity(1 << 30);
+    for (Seq seq = 1; seq <= kCount; ++seq) {
+        ChunkBuilder chunk;
+        chunk.add({seq, {}, "small"});
+        ChunkDb::Batch batch;
+        batch.put(Space::messages, chunk_key(kFirst, {}, seq), chunk.take());
+        store(batch);
+    }
+    sweep({{.queue = kFirst}});
+    EXPECT_LE(db_->tables().size(), 8u);
+    reopen();
+    EXPECT_EQ(entries(Space::messages), kCount);
+}
+
+TEST_F(TableSweeperTest, ARewriteThatWouldNeedMoreThanItFreesWaitsForSpace) {
+    write_chunks(kFirst, 1);
+    fs_.set_capacity(fs_.used_bytes() + kSize);
+    const QueueState state{.queue = kFirst, .floor = 1 + kCount / 8};
+    EXPECT_EQ(sweep({state}, true), 0u);
+    fs_.set_capacity(1 << 30);
+    EXPECT_GT(sweep({state}, true), 0u);
+}
+
 TEST_F(TableSweeperTest, ARewriteWithoutSpaceLosesNothingAndSucceedsLater) {
     write_chunks(kFirst, 1);
     fs_.set_capacity(fs_.used_bytes() + kSize);
-    const std::vector<QueueState> half{{.queue = kFirst, .floor = 1 + kCount / 2}};
-    db_->set_live(std::make_shared<LiveIndex>(half));
+    const std::vector<QueueState> most{{.queue = kFirst, .floor = 1 + kCount * 3 / 5}};
+    db_->set_live(std::make_shared<LiveIndex>(most));
     const Result<bool> refused = db_->sweep(false);
     ASSERT_TRUE(refused.has_error());
     EXPECT_EQ(refused.error().kind, ErrorKind::no_space);
     EXPECT_EQ(entries(Space::messages), kCount / 2);
     fs_.set_capacity(1 << 30);
-    sweep(half);
+    sweep(most);
     write_chunks(kFirst, 1 + kCount);
     reopen();
-    EXPECT_EQ(entries(Space::messages), kCount / 4 + kCount / 2);
+    EXPECT_EQ(entries(Space::messages), kCount / 5 + kCount / 2);
 }
 
 }  // namespace
