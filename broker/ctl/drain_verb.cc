@@ -100,6 +100,7 @@ struct QueueHere {
     std::string name;
     /// The queue is skipped for this reason, unless it is empty.
     std::string fault;
+    bool is_auto_delete = false;
 };
 
 std::string fault_of_queue(const json::object& row) {
@@ -113,7 +114,8 @@ std::string fault_of_queue(const json::object& row) {
 boost::system::result<std::vector<QueueHere>, ControlFailure> queues_here(
     VerbContext& context, const std::string& vhost, const Regex& pattern) {
     const json::object args{
-        {"vhost", vhost}, {"columns", json::array{"name", "exclusive", "arguments"}}};
+        {"vhost", vhost},
+        {"columns", json::array{"name", "exclusive", "auto_delete", "arguments"}}};
     const auto rows = context.client.ask("list_queues", args, kDefaultTimeout);
     if (rows.has_error()) return rows.error();
     std::vector<QueueHere> out;
@@ -123,7 +125,9 @@ boost::system::result<std::vector<QueueHere>, ControlFailure> queues_here(
         const std::string name = cell_text(columns.at("name"));
         // The stores of MQTT are listed as queues, but no client can consume them.
         if (is_table_name(name)) continue;
-        if (pattern.find_in(name).value_or(false)) out.push_back({name, fault_of_queue(columns)});
+        if (!pattern.find_in(name).value_or(false)) continue;
+        out.push_back(
+            {name, fault_of_queue(columns), cell_text(columns.at("auto_delete")) == "true"});
     }
     return out;
 }
@@ -156,7 +160,7 @@ public:
                 left_behind_ = true;
                 continue;
             }
-            const Result<MoveOutcome> outcome = move(queue.name);
+            const Result<MoveOutcome> outcome = move(queue.name, queue.is_auto_delete);
             if (outcome.has_error()) {
                 progress_.end_line();
                 context_.err << fmt::format(
@@ -180,14 +184,15 @@ public:
     }
 
 private:
-    Result<MoveOutcome> move(const std::string& queue) {
+    Result<MoveOutcome> move(const std::string& queue, bool is_auto_delete) {
         progress_.begin(queue);
         QueueMove move(
             connections_,
             record_,
             {[this] { return stopped(); },
              [this](const MoveCounts& counts) { progress_.show(counts); }},
-            queue);
+            queue,
+            is_auto_delete);
         Result<MoveOutcome> outcome = move.run();
         const MoveCounts& counts = move.counts();
         if (outcome.has_error() || outcome->end != MoveEnd::missing)

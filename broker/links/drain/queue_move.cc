@@ -29,11 +29,13 @@ constexpr Milliseconds kBlockedTimeout{10'000};
 }  // namespace
 
 QueueMove::QueueMove(
-    DrainConnections& connections, MovedRecord& record, MoveHooks hooks, Bytes queue)
+    DrainConnections& connections, MovedRecord& record, MoveHooks hooks, Bytes queue,
+    bool is_auto_delete)
     : connections_(connections),
       record_(record),
       hooks_(std::move(hooks)),
       queue_(std::move(queue)),
+      is_auto_delete_(is_auto_delete),
       transfer_(connections.context(), transfer_options(), {}, transfer_events()),
       timer_(connections.context().loop, [this] { on_tick(); }) {}
 
@@ -126,7 +128,7 @@ Result<void> QueueMove::open_here() {
 
 Result<void> QueueMove::move() {
     transfer_.attach_destination(connections_.here());
-    transfer_.attach_source(connections_.there(), {queue_});
+    transfer_.attach_source(connections_.there(), {.queue = queue_, .is_polled = is_auto_delete_});
     asked_at_ = last_came_at_ = now();
     on_tick();
     LVT_TRY(connections_.wait([this] { return failure_ || over(); }));
@@ -186,10 +188,11 @@ void QueueMove::on_moved(std::uint64_t count) {
 void QueueMove::on_queue_state(const amqp::QueueDeclareOk& state) {
     if (outcome_) return;
     counts_.left = state.message_count + transfer_.held();
-    const std::uint32_t own = 1;
+    const std::uint32_t own = is_auto_delete_ ? 0 : 1;
     consumers_there_ = state.consumer_count - std::min(state.consumer_count, own);
     if (state.message_count > 0) {
         came_when_empty_.reset();
+        transfer_.poll();
     } else if (came_when_empty_ == came_) {
         end(MoveEnd::emptied);
     } else {

@@ -51,7 +51,9 @@ struct MoveHooks {
 class QueueMove {
 public:
     /// The references must outlive this object. Both connections must be open.
-    QueueMove(DrainConnections& connections, MovedRecord& record, MoveHooks hooks, Bytes queue);
+    QueueMove(
+        DrainConnections& connections, MovedRecord& record, MoveHooks hooks, Bytes queue,
+        bool is_auto_delete);
 
     /// Fails if a connection is lost. Unacknowledged messages then stay at the old broker.
     Result<MoveOutcome> run();
@@ -81,6 +83,8 @@ private:
     MovedRecord& record_;
     MoveHooks hooks_;
     Bytes queue_;
+    /// The end of a consumer would delete the old broker's queue with its remaining messages.
+    bool is_auto_delete_;
     Transfer transfer_;
     LoopTimer timer_;
 

@@ -15,6 +15,8 @@ constexpr std::size_t kUnsentBytesMax = 256 * 1024;
 /// After a refusal, messages go one at a time for this long, so that none overtakes a refused one.
 constexpr Milliseconds kCarefulPeriod{1000};
 constexpr std::uint32_t kTrialGrowth = 8;
+/// Leveret may refuse basic.get to a client that holds more messages.
+constexpr std::size_t kPolledMax = 16;
 
 }  // namespace
 
@@ -81,6 +83,7 @@ void Transfer::leave_source() {
     attachment_.reset();
     consumer_tag_.clear();
     consuming_ = cancelling_ = tries_offset_ = false;
+    gets_ = 0;
     for (Held& one : held_) one.tag = 0;
 }
 
@@ -235,8 +238,25 @@ void Transfer::update_consumer() {
     if (!source_ || cancelling_) return;
     const bool probing = !held_.empty() && held_.front().is_probe;
     const bool wanted = !paused_ && !held_back_ && !suspended_ && !probing && !has_enough();
-    if (wanted && consumer_tag_.empty()) subscribe();
+    if (wanted && consumer_tag_.empty()) subscription_.is_polled ? get_more() : subscribe();
     if (!wanted && !consumer_tag_.empty()) cancel();
+}
+
+void Transfer::poll() {
+    is_source_empty_ = false;
+    update_consumer();
+}
+
+void Transfer::get_more() {
+    const auto on_reply = [this, alive = std::weak_ptr(attachment_)](const auto& reply) {
+        if (alive.expired() || reply.has_error()) return;
+        --gets_;
+        is_source_empty_ = std::holds_alternative<amqp::BasicGetEmpty>(*reply);
+    };
+    const amqp::BasicGet get{.queue = subscription_.queue};
+    const std::size_t most = std::min<std::size_t>(options_.prefetch, kPolledMax);
+    for (; !is_source_empty_ && held_.size() + gets_ < most; ++gets_)
+        source_->call(kTransferChannel, get, on_reply);
 }
 
 void Transfer::cancel() {

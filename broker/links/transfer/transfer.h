@@ -49,6 +49,8 @@ struct Subscription {
     bool is_exclusive = false;
     /// The queue may end with its last consumer.
     bool may_be_auto_delete = false;
+    /// The transfer has no consumer, whose end could delete the queue. Its owner calls poll().
+    bool is_polled = false;
 };
 
 /// Explains that a body exceeds EndpointContext::body_bytes_max.
@@ -90,6 +92,9 @@ public:
     /// Unconfirmed messages will be published again.
     void detach_destination();
 
+    /// Requests messages from a polled source, as far as the prefetch count allows. The transfer
+    /// continues by itself until the queue is empty.
+    void poll();
     /// Publishes again after on_refused(), at first one message at a time.
     void resume();
     /// A paused transfer has no consumer. It still forwards the messages that it has received.
@@ -180,6 +185,7 @@ private:
     void keep_as_probes(std::size_t count);
     bool has_enough() const;
     void update_consumer();
+    void get_more();
     void cancel();
     void subscribe();
     amqp::Table consumer_arguments();
@@ -220,6 +226,10 @@ private:
     Bytes consumer_tag_;
     bool consuming_ = false;
     bool cancelling_ = false;
+    /// This many calls of basic.get await their reply.
+    std::size_t gets_ = 0;
+    /// The last reply to basic.get had no message.
+    bool is_source_empty_ = false;
     /// basic.consume was sent with an offset or a time, and has no reply yet.
     bool tries_offset_ = false;
     /// The source has rejected an offset.

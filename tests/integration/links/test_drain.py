@@ -142,6 +142,21 @@ class Moving(BrokerCase):
             found += self.bodies(self.here, "tasks")
         self.assertEqual([str(number) for number in range(30)], found)
 
+    def test_an_auto_delete_queue_outlasts_its_move(self):
+        self.there.queue_declare("tasks", durable=True, auto_delete=True)
+        self.here.queue_declare(
+            "tasks", durable=True, auto_delete=True, arguments={"x-max-length": 200}
+        )
+        self.there.confirm_delivery()
+        for number in range(300):
+            self.there.basic_publish("", "tasks", str(number).encode())
+        code, rows, errors = self.drain()
+        self.assertEqual((69, 200), (code, rows["tasks"]["moved"]), errors)
+        found = self.bodies(self.here, "tasks")
+        self.assertEqual(0, self.drain()[0])
+        found += self.bodies(self.here, "tasks")
+        self.assertEqual([str(number) for number in range(300)], found)
+
     def test_a_stop_is_orderly(self):
         count = 60000
         self.here.queue_declare("moved", durable=True)
