@@ -2,6 +2,7 @@
 
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
+#include "broker/core/delivery/deduplication.h"
 #include "broker/core/delivery/enqueuer.h"
 #include "broker/core/delivery/successors.h"
 #include "broker/core/message/message_copy.h"
@@ -108,6 +109,11 @@ private:
     std::vector<Queue*> lifted_;
 };
 
+/// Without a cache, a deduplicating queue rejects new IDs when their memory is used up.
+bool may_reject(const QueueSettings& settings) {
+    return settings.rejects_when_full() || (settings.deduplicates && !caches_ids(settings));
+}
+
 }  // namespace
 
 Transactions::Forecast Transactions::forecast(ChannelState& channel) {
@@ -146,7 +152,7 @@ Transactions::Forecast Transactions::forecast(ChannelState& channel) {
         }
         for (const QueueEntry* const queue : route.elsewhere) {
             // An unreplicated queue also refuses while its node is unreachable.
-            if (queue->settings.rejects_when_full() || !queue->replicated)
+            if (may_reject(queue->settings) || !queue->replicated)
                 result = Forecast::decided_elsewhere;
         }
     }
@@ -167,7 +173,7 @@ bool Transactions::may_fail_in_part(ChannelState& channel) {
         for (const Queue* const queue : route.queues)
             if (queue->persistent) logs.emplace(queue->entry.replicated, queue->entry.home);
         for (const QueueEntry* const queue : route.elsewhere) {
-            if (queue->settings.rejects_when_full()) return true;
+            if (may_reject(queue->settings)) return true;
             if (!queue->persistent) continue;
             logs.emplace(queue->replicated, queue->home);
             misses_node |= !queue->replicated && !peers_.reachable_home(*queue);

@@ -49,7 +49,8 @@ void AckBarriers::ask(ChannelState& channel, const RemoteWaitPtr& wait) {
         if (!wait || last == barriers_.end()) continue;
         ++wait->awaited;
         last->second.waits.push_back(wait);
-        last->second.until = until;
+        // The acks of a transaction must not outlast the wait of its publishes for a leader.
+        if (!last->second.of_transaction) last->second.until = until;
     }
 }
 

@@ -1,80 +1,8 @@
 // Tests what a client sees when its queue loses the leader or the majority.
-#include "broker/core/topology/topology.h"
-#include "protocol/amqp/properties.h"
-#include "tests/broker/core/support/remote_queue_fixture.h"
+#include "tests/broker/core/failover/failover_fixture.h"
 
 namespace lvt::broker {
 namespace {
-
-/// Node 0 leads the queue "q", and node 1 has the client.
-class FailoverTest : public RemoteQueueTest {
-protected:
-    FailoverTest() {
-        home.declare_queue(1, "q");
-        publish_numbers(home, "q", 0, 3);
-        pass(300);
-    }
-    void pass(std::int64_t milliseconds) { nodes.advance(Milliseconds{milliseconds}); }
-    /// Node 0 still accepts the commands of clients, but cannot replicate them.
-    void mute_leader() {
-        nodes.mute(0, 1);
-        nodes.mute(0, 2);
-    }
-    void kill_leader() {
-        nodes.run();
-        nodes.crash(0);
-        pass(2000);
-    }
-    void lose_majority() {
-        nodes.crash(0);
-        nodes.crash(2);
-    }
-    void regain_majority() {
-        nodes.join(1, 2);
-        pass(3000);
-    }
-    void hand_over(ByteView queue, std::size_t from, std::size_t to) {
-        const QueueEntry& entry =
-            *nodes.node(from).core().topology().find_vhost("/")->find_queue(queue);
-        nodes.node(from).begin(HandOverShard{entry.home, cluster::NodeId(to + 1)});
-        pass(1000);
-    }
-    const QueueEntry& entry(std::size_t node, ByteView queue) {
-        return *nodes.node(node).core().topology().find_vhost("/")->find_queue(queue);
-    }
-    /// The others elect a new leader while node 0 has clients' commands that only it knows.
-    void depose_leader() {
-        nodes.run();
-        pass(2000);
-        nodes.unmute_all();
-        pass(1000);
-    }
-    /// Declares "work" at node 0 and publishes `messages` to it. Its dead letters go to "dead".
-    void declare_work(int messages, amqp::Table arguments = {}) {
-        home.declare_queue(1, "dead");
-        arguments.add_string("x-dead-letter-exchange", "");
-        arguments.add_string("x-dead-letter-routing-key", "dead");
-        declare(home, "work", arguments);
-        publish_numbers(home, "work", 0, messages);
-        pass(300);
-    }
-    static std::int64_t delivery_count(const Received& delivery) {
-        const amqp::TableView headers(
-            amqp::Properties(delivery.properties).headers().value_or(ByteView()));
-        const auto count = headers.find("x-delivery-count");
-        return count ? count->integer().value_or(0) : 0;
-    }
-    std::vector<Bytes> rest(ByteView queue = "q") {
-        SimClient& reader = nodes.client(2);
-        reader.consume(1, queue, true);
-        pass(100);
-        return reader.take_bodies();
-    }
-
-    SimCluster nodes{replicating_options()};
-    SimClient& home = nodes.client(0);
-    SimClient& client = nodes.client(1);
-};
 
 INSTANTIATE_TEST_SUITE_P(Modes, FailoverTest, remote_modes(), name_of_mode);
 
@@ -89,48 +17,6 @@ TEST_P(FailoverTest, CloseOkWaitsUntilTheAcksOfACancelledConsumerAreCommitted) {
     kill_leader();
     client.expect<amqp::ChannelCloseOk>();
     EXPECT_EQ(rest(), numbers(2, 1));
-}
-
-TEST_P(FailoverTest, ATransactionIsCommittedByTheNextLeader) {
-    client.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
-    ASSERT_TRUE(client.get(1, "q", false));
-    mute_leader();
-    client.ack(1, 1);
-    publish_numbers(client, "q", 3, 1);
-    client.send(1, amqp::TxCommit{});
-    EXPECT_TRUE(client.take_all().empty());
-    kill_leader();
-    client.expect<amqp::TxCommitOk>();
-    EXPECT_EQ(rest(), numbers(1, 3));
-}
-
-TEST_P(FailoverTest, ADisconnectRequeuesTheAcksOfACommitThatWaitsForALeader) {
-    amqp::QueueDeclare declare;
-    declare.queue = "local";
-    client.call<amqp::QueueDeclareOk>(1, declare);
-    publish_numbers(client, "local", 0, 1);
-    client.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
-    amqp::BasicConsume consume;
-    consume.queue = "local";
-    consume.consumer_tag = "c";
-    client.send(1, consume);
-    pass(100);
-    ASSERT_EQ(client.take_all().size(), 2u);
-    client.ack(1, 1);
-    client.call<amqp::BasicCancelOk>(1, amqp::BasicCancel{"c", false});
-    lose_majority();
-    publish_numbers(client, "q", 3, 1);
-    client.send(1, amqp::TxCommit{});
-    // This consumer gets the slot of the cancelled one.
-    client.send(1, consume);
-    pass(100);
-    client.drop();
-    pass(100);
-    EXPECT_EQ(nodes.node(1).queue("local").messages_ready, 1u);
-    SimClient& next = nodes.client(1);
-    const auto got = next.get(1, "local", true);
-    ASSERT_TRUE(got);
-    EXPECT_TRUE(std::get<amqp::BasicGetOk>(got->method).redelivered);
 }
 
 TEST_P(FailoverTest, TheTagOfAGetStaysValid) {
@@ -292,22 +178,6 @@ TEST_P(FailoverTest, ADeposedLeaderEnqueuesNoPublishTwiceAndNacksNone) {
     depose_leader();
     EXPECT_EQ(confirms(home), std::pair(4ul, 0ul));
     EXPECT_EQ(rest(), numbers(0, 7));
-}
-
-TEST_P(FailoverTest, ADeposedLeaderRetriesATransaction) {
-    declare_work(2);
-    home.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
-    ASSERT_TRUE(home.get(1, "work", false) && home.get(1, "work", false));
-    mute_leader();
-    home.ack(1, 1);
-    home.nack(1, 2, false, false);
-    publish_numbers(home, "q", 3, 1);
-    home.send(1, amqp::TxCommit{});
-    depose_leader();
-    home.expect<amqp::TxCommitOk>();
-    EXPECT_EQ(rest(), numbers(0, 4));
-    EXPECT_TRUE(rest("work").empty());
-    EXPECT_EQ(rest("dead"), numbers(1, 1));
 }
 
 TEST_P(FailoverTest, WithoutAMajorityUnconfirmedPublishesEndTheConnection) {

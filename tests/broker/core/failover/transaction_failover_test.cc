@@ -1,0 +1,103 @@
+// Tests that the acks of a transaction in a cluster never take effect without its publishes.
+#include "tests/broker/core/failover/failover_fixture.h"
+#include "tests/broker/core/support/deduplication_fixture.h"
+
+namespace lvt::broker {
+namespace {
+
+class TransactionFailover : public FailoverTest {};
+
+INSTANTIATE_TEST_SUITE_P(Modes, TransactionFailover, remote_modes(), name_of_mode);
+
+TEST_P(TransactionFailover, ATransactionIsCommittedByTheNextLeader) {
+    client.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+    ASSERT_TRUE(client.get(1, "q", false));
+    mute_leader();
+    client.ack(1, 1);
+    publish_numbers(client, "q", 3, 1);
+    client.send(1, amqp::TxCommit{});
+    EXPECT_TRUE(client.take_all().empty());
+    kill_leader();
+    client.expect<amqp::TxCommitOk>();
+    EXPECT_EQ(rest(), numbers(1, 3));
+}
+
+TEST_P(TransactionFailover, ADisconnectDoesNotLetTheAcksOfACommitOutlastItsPublishes) {
+    client.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+    ASSERT_TRUE(client.get(1, "q", false));
+    mute_leader();
+    client.ack(1, 1);
+    publish_numbers(client, "q", 3, 1);
+    client.send(1, amqp::TxCommit{});
+    nodes.run();
+    lose_majority();
+    pass(8000);
+    client.drop();
+    pass(4000);
+    regain_majority();
+    pass(10'000);
+    EXPECT_EQ(rest().size(), 3u);
+}
+
+TEST_P(TransactionFailover, ADisconnectRequeuesTheAcksOfACommitThatWaitsForALeader) {
+    amqp::QueueDeclare declare;
+    declare.queue = "local";
+    client.call<amqp::QueueDeclareOk>(1, declare);
+    publish_numbers(client, "local", 0, 1);
+    client.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+    amqp::BasicConsume consume;
+    consume.queue = "local";
+    consume.consumer_tag = "c";
+    client.send(1, consume);
+    pass(100);
+    ASSERT_EQ(client.take_all().size(), 2u);
+    client.ack(1, 1);
+    client.call<amqp::BasicCancelOk>(1, amqp::BasicCancel{"c", false});
+    lose_majority();
+    publish_numbers(client, "q", 3, 1);
+    client.send(1, amqp::TxCommit{});
+    // This consumer gets the slot of the cancelled one.
+    client.send(1, consume);
+    pass(100);
+    client.drop();
+    pass(100);
+    EXPECT_EQ(nodes.node(1).queue("local").messages_ready, 1u);
+    SimClient& next = nodes.client(1);
+    const auto got = next.get(1, "local", true);
+    ASSERT_TRUE(got);
+    EXPECT_TRUE(std::get<amqp::BasicGetOk>(got->method).redelivered);
+}
+
+TEST_P(TransactionFailover, ADeposedLeaderRetriesATransaction) {
+    declare_work(2);
+    home.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+    ASSERT_TRUE(home.get(1, "work", false) && home.get(1, "work", false));
+    mute_leader();
+    home.ack(1, 1);
+    home.nack(1, 2, false, false);
+    publish_numbers(home, "q", 3, 1);
+    home.send(1, amqp::TxCommit{});
+    depose_leader();
+    home.expect<amqp::TxCommitOk>();
+    EXPECT_EQ(rest(), numbers(0, 4));
+    EXPECT_TRUE(rest("work").empty());
+    EXPECT_EQ(rest("dead"), numbers(1, 1));
+}
+
+TEST_P(TransactionFailover, AJobStaysIfTheQueueOfItsResultHasNoRoomForTheId) {
+    nodes.node(0).begin(ChangeDefinitions{{RaiseFeatureLevel{kFeatureLevel}}, {}});
+    declare(home, "results", deduplicating());
+    pass(300);
+    client.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+    ASSERT_TRUE(client.get(1, "q", false));
+    client.ack(1, 1);
+    client.publish_with(1, "", "results", with_id("id"), "result");
+    nodes.node(0).core().set_pinned_bytes_max(1);
+    client.send(1, amqp::TxCommit{});
+    pass(1000);
+    EXPECT_EQ(client.expect<amqp::ChannelClose>().reply_code, 406);
+    EXPECT_EQ(nodes.node(0).queue("q").messages_ready, 3u);
+}
+
+}  // namespace
+}  // namespace lvt::broker
