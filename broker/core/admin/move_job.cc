@@ -160,6 +160,8 @@ QueueEntry* MoveJob::find_target(const Queue& queue, ByteView name) {
     QueueEntry* const found = vhost.find_queue(name);
     if (!found) return leave(fmt::format("there is no queue '{}'", name)), nullptr;
     if (found->exclusive) return leave(fmt::format("queue '{}' is exclusive", name)), nullptr;
+    if (letters_.mover().is_down(*found))
+        return leave(fmt::format("the node of queue '{}' is down", name)), nullptr;
     const std::optional<Principal>& mover = request_.principal;
     if (mover && !has_right(core_.topology, *mover, vhost, Right::write, name))
         return leave(fmt::format("user '{}' may not write to queue '{}'", mover->user, name)),

@@ -4,6 +4,7 @@
 #include "broker/core/admin/move_job.h"
 #include "broker/core/admin/peek_job.h"
 #include "broker/core/admin/stream_peek_job.h"
+#include "broker/core/api/tables.h"
 #include "broker/core/commit/queue_log.h"
 #include "broker/core/context/permission_check.h"
 #include "broker/core/delivery/enqueuer.h"
@@ -11,6 +12,15 @@
 #include "broker/core/stream/streams.h"
 
 namespace lvt::broker {
+
+namespace {
+
+AdminReply refusal_of_table(const Queue& queue) {
+    return {
+        AdminOutcome::invalid, fmt::format("queue '{}' {}", queue.entry.name, kTableRefusal), 0};
+}
+
+}  // namespace
 
 void QueueOperations::administer(AdminId id, PeekMessages& request) {
     const Queue* const queue = administration_.queue_here(id, request.vhost, request.queue);
@@ -52,6 +62,7 @@ std::optional<AdminReply> QueueOperations::refuse(
 void QueueOperations::administer(AdminId id, const PauseQueue& request) {
     Queue* const queue = administration_.queue_here(id, request.vhost, request.queue);
     if (!queue) return;
+    if (queue->table && request.paused) return administration_.answer(id, refusal_of_table(*queue));
     if (queue->entry.replicated) {
         ChangeDefinitions change;
         change.commands.push_back(Definitions::pausing(queue->uid, request.paused));
@@ -64,6 +75,8 @@ void QueueOperations::administer(AdminId id, const PauseQueue& request) {
 void QueueOperations::administer(AdminId id, const TailQueue& request) {
     Queue* const queue = administration_.queue_here(id, request.vhost, request.queue);
     if (!queue) return;
+    // A table has the messages of all topics, whatever the user's topic permissions.
+    if (queue->table) return administration_.answer(id, refusal_of_table(*queue));
     if (!queue->tail) queue->tail = std::make_unique<MessageTail>();
     queue->tail->asked(core_.now.monotonic);
     queue_limits_.arm(*queue, queue->tail->end());

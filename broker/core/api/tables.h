@@ -36,6 +36,8 @@ inline constexpr std::uint64_t kWillEpochMargin = std::uint64_t{2000} << kWillEp
 inline constexpr ShortView kWillUpdateType = "update";
 /// The queues of stored sessions have this prefix.
 inline constexpr ByteView kSessionQueuePrefix = "mqtt-subscription-";
+/// The queues in which wills wait for their delay have this prefix.
+inline constexpr ByteView kWillQueuePrefix = "mqtt-will-";
 /// The queues of shared subscriptions have that prefix and this suffix.
 inline constexpr ByteView kSharedQueueSuffix = "-shared";
 /// A shared subscription's queue with this x-expires is deleted with its last consumer, like an

@@ -17,6 +17,10 @@ public:
     /// `original` is null if there is nothing to settle.
     virtual bool move(
         RemoteMoves moves, const Queue& from, storage::Seq seq, const MessagePtr& original) = 0;
+    /// Without room, a queue that has no consumer lets no more messages expire.
+    virtual bool has_room_in_transit(const Queue& from) const = 0;
+    /// Returns true if the queue is not replicated, and its node cannot be reached.
+    virtual bool is_down(const QueueEntry& target) const = 0;
 
 protected:
     ~MessageMover() = default;
@@ -46,6 +50,8 @@ public:
     void publish(const Route& route, const MessagePtr& message);
     /// Puts the message back into its place in the queue.
     void requeue(Queue& queue, QueuedMessage entry);
+
+    const MessageMover& mover() const { return mover_; }
 
 private:
     /// Tracks the targets of an at-least-once dead letter.

@@ -8,12 +8,15 @@ namespace {
 
 constexpr Milliseconds kBatchPatience{5000};
 
-/// Returns true if a queue's consumers hold large messages, and one more would take all consumers
-/// far beyond their limit. A pool of workers would otherwise raise the alarm with a single job each.
+/// Returns true if a queue's consumers hold large messages, and the next is large too, and would take
+/// all consumers far beyond their limit. A pool of workers would otherwise raise the alarm with a
+/// single job each.
 bool would_overrun(const Queue& queue, const Credit& all) {
     constexpr std::uint64_t kLargeBytes = std::uint64_t{256} * 1024;
-    const std::uint64_t held = queue.unacked;
-    const std::uint64_t bytes = held == 0 ? 0 : queue.unacked_body_bytes / held;
+    const bool holds_large =
+        queue.unacked > 0 && queue.unacked_body_bytes / queue.unacked >= kLargeBytes;
+    if (!holds_large || !queue.order.has_first()) return false;
+    const std::uint64_t bytes = queue.order.first().message->body().size();
     return bytes >= kLargeBytes && all.used + bytes > all.limit + all.limit / 4;
 }
 
@@ -52,8 +55,11 @@ void LargeDeliveries::resume_due() {
         Wait& wait = at->second;
         const bool is_due = !wait.is_over && wait.until <= core_.now.monotonic;
         wait.is_over |= is_due;
-        if (queue && (has_credit || is_due)) core_.list_to_run(*queue);
-        at = has_credit || !queue ? waits_.erase(at) : std::next(at);
+        // A settle does not run the queue, because no consumer is parked.
+        const bool ends =
+            has_credit || !queue || queue->stats.deliveries.ack != wait.acks || queue->unacked == 0;
+        if (queue && (ends || is_due)) core_.list_to_run(*queue);
+        at = ends ? waits_.erase(at) : std::next(at);
     }
 }
 

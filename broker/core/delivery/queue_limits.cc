@@ -17,6 +17,8 @@ namespace {
 constexpr Milliseconds kClaimReadTime{1000};
 /// A claimed message is requeued if its consumer has not attached within this time.
 constexpr Milliseconds kClaimTimeout{5000};
+/// A queue that waits for its dead letters to leave checks that this often.
+constexpr Milliseconds kTransitCheckInterval{1000};
 
 }  // namespace
 
@@ -53,23 +55,55 @@ bool over_length(const Queue& queue, std::uint64_t messages = 0, std::uint64_t b
             order.surely_ready_body_bytes() + bytes > *settings.max_length_bytes);
 }
 
+/// Considers the first message of each priority.
+std::optional<std::uint64_t> next_expiry(const Queue& queue) {
+    std::optional<std::uint64_t> next;
+    queue.order.head().for_each_first([&](const Message& message) {
+        const auto end = expiry_of(message, queue);
+        if (end && (!next || *end < *next)) next = end;
+    });
+    return next;
+}
+
 /// Returns true if no more dead letters can be held. Expired messages then stay in the queue.
-bool keeps_too_many(const Queue& queue, bool is_for_get = false) {
-    // A client must not get an expired message because another node is slow.
-    if (!queue.has_room_in_transit() && queue.consumers.empty() && !is_for_get) return true;
+bool keeps_too_many(const Queue& queue) {
     return queue.pending_dead_letters && queue.pending_dead_letters->is_full();
 }
 
 }  // namespace
 
+/// A consumer must not get an expired message because another node is slow.
+bool QueueLimits::awaits_transit(const Queue& queue) const {
+    return queue.in_transit > 0 && queue.consumers.empty() &&
+           !dead_letters_.mover().has_room_in_transit(queue);
+}
+
+bool QueueLimits::owes_dead_letters(const Queue& queue) const {
+    if (queue.in_transit > 0) return true;
+    if (!queue.entry.settings.dead_letter_exchange || !queue.needs_limit_checks ||
+        queue.order.ready() == 0 || keeps_too_many(queue))
+        return false;
+    if (!queue.order.has_first()) return true;
+    const auto end = next_expiry(queue);
+    return end && *end <= core_.wall_ms();
+}
+
 void QueueLimits::apply_settings(QueueEntry& entry, const QueueEntry* like) {
     // A session's messages stay until its client acknowledges them, however often that reconnects.
     const bool is_of_session = entry.name.starts_with(kSessionQueuePrefix);
+    const bool is_of_will = entry.name.starts_with(kWillQueuePrefix);
     const bool is_like = like && like->arguments == entry.arguments &&
                          like->policy == entry.policy && like->is_stream == entry.is_stream &&
-                         like->name.starts_with(kSessionQueuePrefix) == is_of_session;
+                         like->name.starts_with(kSessionQueuePrefix) == is_of_session &&
+                         like->name.starts_with(kWillQueuePrefix) == is_of_will;
     entry.settings = is_like ? like->settings
                              : make_queue_settings(entry.arguments, entry.policy, entry.is_stream);
+    if (is_of_will) {
+        // No policy may shorten the delay of a will, or delete the will before that ends.
+        const QueueSettings own = make_queue_settings(entry.arguments, {}, entry.is_stream);
+        entry.settings.message_ttl_ms = own.message_ttl_ms;
+        entry.settings.expires_ms = own.expires_ms;
+    }
     if (core_.observer) core_.observer->on_settings(entry);
     QueueSettings& settings = entry.settings;
     const Compatibility& compatibility = core_.options.compatibility;
@@ -128,7 +162,8 @@ void QueueLimits::release_held(
 std::optional<Milliseconds> QueueLimits::ack_timeout(const Queue& queue) const {
     const std::uint64_t ms = queue.entry.settings.consumer_timeout_ms.value_or(
         static_cast<std::uint64_t>(core_.options.consumer_timeout.count()));
-    if (ms == 0) return std::nullopt;
+    // MQTT forbids sending a message again on the same connection.
+    if (ms == 0 || is_subscriber_queue(queue.entry)) return std::nullopt;
     return Milliseconds(static_cast<std::int64_t>(ms));
 }
 
@@ -153,7 +188,8 @@ void QueueLimits::drop_expired(
         const auto end = expiry_of(*entry.message, queue);
         return end && *end + (entry.delivered ? 0 : grace_ms) <= now_ms;
     };
-    while (!core_.work.is_over() && !keeps_too_many(queue, is_for_get)) {
+    while (!core_.work.is_over() && !keeps_too_many(queue) &&
+           (is_for_get || !awaits_transit(queue))) {
         auto entry = queue.order.take_first(expired);
         if (!entry) break;
         dead_letters_.discard(queue, std::move(*entry), DeathReason::expired);
@@ -177,11 +213,6 @@ bool QueueLimits::end_turn(Queue& queue) {
         drop_expired(queue, core_.wall_ms());
     }
     if (core_.work.is_over()) return false;
-    std::optional<std::uint64_t> next;
-    queue.order.head().for_each_first([&](const Message& message) {
-        const auto end = expiry_of(message, queue);
-        if (end && (!next || *end < *next)) next = end;
-    });
     if (const auto end = queue.held ? queue.held->next_end() : std::nullopt) {
         const auto wait = static_cast<std::int64_t>(*end - core_.wall_ms());
         arm(queue, core_.now.monotonic + Milliseconds(wait));
@@ -190,9 +221,9 @@ bool QueueLimits::end_turn(Queue& queue) {
         arm(queue, *end);
     if (queue.pending_dead_letters && queue.pending_dead_letters->next_try())
         arm_elapsed(queue, *queue.pending_dead_letters->next_try());
-    if (next && !keeps_too_many(queue)) {
-        const std::uint64_t now = core_.wall_ms();
-        arm(queue, core_.now.monotonic + Milliseconds(static_cast<std::int64_t>(*next - now)));
+    if (const auto next = next_expiry(queue); next && !keeps_too_many(queue)) {
+        const Milliseconds wait(static_cast<std::int64_t>(*next - core_.wall_ms()));
+        arm(queue, core_.now.monotonic + (awaits_transit(queue) ? kTransitCheckInterval : wait));
     }
     if (!queue.order.has_first())
         paging_.read_ahead(queue);
@@ -252,12 +283,13 @@ std::vector<storage::QueueUid> QueueLimits::run_timers() {
         const auto& expires = queue->entry.settings.expires_ms;
         if (expires && queue->consumers.empty()) {
             const Milliseconds end = queue->last_used + Milliseconds(*expires);
-            if (end <= core_.elapsed()) {
+            const bool is_due = end <= core_.elapsed();
+            if (is_due && !owes_dead_letters(*queue)) {
                 if (core_.observer) core_.observer->on_unused(queue->entry, "expired");
                 unused.push_back(queue->uid);
                 continue;
             }
-            arm_elapsed(*queue, end);
+            arm_elapsed(*queue, is_due ? core_.elapsed() + kTransitCheckInterval : end);
         }
         if (queue->pending_dead_letters) dead_letters_.try_again(*queue);
         expire_deduplication(*queue);

@@ -71,6 +71,10 @@ public:
     std::vector<storage::QueueUid> run_timers();
 
 private:
+    /// Returns true if expired messages must stay in the queue until earlier ones have arrived.
+    bool awaits_transit(const Queue& queue) const;
+    /// Returns true if deleting the queue could lose messages that belong in another queue by now.
+    bool owes_dead_letters(const Queue& queue) const;
     void expire_deduplication(Queue& queue);
     /// Requeues the reserved messages whose time is up, and arms the timer for the next ones.
     void release_held(Queue& queue, std::unique_ptr<ReservedMessages>& held, std::uint64_t now_ms);

@@ -174,12 +174,16 @@ std::optional<Milliseconds> Requeue::requeue_overdue(Queue& queue, Milliseconds 
     std::optional<Milliseconds> next;
     std::vector<QueuedMessage> overdue;
     for (Consumer* const consumer : queue.consumers.all()) {
-        const bool is_default = !queue.entry.settings.consumer_timeout_ms;
-        if (is_default && times_its_own_messages(core_, *consumer->channel->session)) continue;
+        const bool is_leasing = times_its_own_messages(core_, *consumer->channel->session);
+        if (is_leasing && !queue.entry.settings.consumer_timeout_ms) continue;
         UnackedList& list = consumer->unacked;
+        const bool closes = core_.options.features.timeout_closes_channel && !is_leasing;
+        // A worker that is behind would get the contents of its buffer again and again, and would
+        // reach each copy too late. So the time counts from its last step.
+        const Milliseconds since = closes || is_leasing ? Milliseconds(0) : consumer->advanced_at;
         std::uint64_t count = 0;
         while (const Unacked* const oldest = list.oldest()) {
-            const Milliseconds due = oldest->handed_out_at + timeout;
+            const Milliseconds due = std::max(oldest->handed_out_at, since) + timeout;
             if (due > core_.elapsed()) {
                 next = std::min(next.value_or(due), due);
                 break;
@@ -191,8 +195,7 @@ std::optional<Milliseconds> Requeue::requeue_overdue(Queue& queue, Milliseconds 
             });
             ++count;
         }
-        if (count > 0 && core_.options.features.timeout_closes_channel &&
-            !times_its_own_messages(core_, *consumer->channel->session))
+        if (count > 0 && closes)
             overdue_channels_.emplace_back(key_of(*consumer->channel), timeout);
         consumers_.release(consumer->prefetch, count);
         consumers_.release(consumer->channel->credit, count);

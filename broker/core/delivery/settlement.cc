@@ -80,6 +80,8 @@ constexpr Milliseconds kBehindFor{20};
     if (!core_.all_unacked.parked.empty()) consumers_.release(core_.all_unacked, 0);
     if (!consumer) return;
     if (queue) note_backlog(*queue);
+    if (const Unacked* const oldest = list.oldest(); oldest && command.first < oldest->index)
+        consumer->advanced_at = core_.elapsed();
     consumer->prefetch.give_back(count);
     consumer->slow_start.on_settled(count, consumer->prefetch.used);
     consumers_.release(consumer->prefetch, 0);

@@ -240,8 +240,9 @@ void DeathHeaders::list_visited() {
             if (death.reason == kRejected && compatibility_.reorders_deaths)
                 rejections += count_of(death.table);
         for (const Death& death : others_) {
-            if (death.reason == kRejected) break;
-            if (count_of(death.table) > rejections) visited_.push_back(death.queue);
+            if (death.reason == kRejected && !compatibility_.reorders_deaths) break;
+            if (death.reason != kRejected && count_of(death.table) > rejections)
+                visited_.push_back(death.queue);
         }
     }
     std::ranges::sort(visited_);

@@ -214,6 +214,9 @@ struct Consumer {
     /// Octets that all clients have in hand. Where they are too many, who has kUnackedFree messages or more gets nothing.
     Credit* all_unacked;
     UnackedList unacked;
+    /// At this time of CoreContext::elapsed(), the client last settled a delivery that was older
+    /// than all in `unacked`. Until then, those may have waited in its buffer.
+    Milliseconds advanced_at{0};
     /// It is null unless the queue is a stream, whose entries in `unacked` have only a seq.
     std::shared_ptr<StreamCursor> cursor;
     ConsumerState state = ConsumerState::cancelled;

@@ -157,8 +157,6 @@ struct Queue {
     /// This many messages stay in the record until another queue has their copies (RemoteMover).
     std::uint32_t in_transit = 0;
     std::uint64_t in_transit_bytes = 0;
-    /// Without room, a queue that has no consumer lets no more messages expire.
-    bool has_room_in_transit() const { return in_transit_bytes < std::uint64_t{1} << 20; }
     /// Null: none.
     std::unique_ptr<const DeliveredBefore> delivered_before;
     /// Null: none. They count as unacked.

@@ -24,7 +24,7 @@ bool RemoteMover::move(
     const auto& common = original ? original : moves.begin()->second.original;
     Queue* const source = common ? core_.topology.find_queue(common->queue) : nullptr;
     // A queue that limits its own messages in transit loses none of them.
-    const bool is_paced = source && (source->delayed || source->has_room_in_transit());
+    const bool is_paced = source && (source->delayed || has_room_in_transit(*source));
     if (source) {
         ++source->in_transit;
         source->in_transit_bytes += common->message->charge();
@@ -37,6 +37,20 @@ bool RemoteMover::move(
         move.refused ? settle_move(move) : move_to(home, std::move(move));
     }
     return true;
+}
+
+/// What waits for an absent node does not count until it fills its own budget. So one absent node
+/// does not stop the dead letters for all other queues.
+bool RemoteMover::has_room_in_transit(const Queue& from) const {
+    constexpr std::uint64_t kSentBytesMax = std::uint64_t{1024} * 1024;
+    if (from.in_transit_bytes < kSentBytesMax) return true;
+    std::uint64_t waiting = 0;
+    for (const auto& [id, peer] : peers_.all()) waiting += peer->moves_bytes;
+    return waiting < kPeerMovesBytesMax && from.in_transit_bytes < kSentBytesMax + waiting;
+}
+
+bool RemoteMover::is_down(const QueueEntry& target) const {
+    return !target.here && !target.replicated && !peers_.reachable_home(target);
 }
 
 void RemoteMover::move_to(cluster::NodeId node, RemoteMove move) {
@@ -158,7 +172,7 @@ void RemoteMover::settle_move(const RemoteMove& move) {
     Queue* const queue = core_.topology.find_queue(original.queue);
     // A queue that was rebuilt meanwhile has the message again, or another one with its seq.
     if (!queue || original.began.value() < queue->served_since) return;
-    if (!queue->has_room_in_transit()) core_.list_to_run(*queue);
+    if (!has_room_in_transit(*queue)) core_.list_to_run(*queue);
     queue->in_transit -= std::min(queue->in_transit, 1U);
     queue->in_transit_bytes -=
         std::min<std::uint64_t>(queue->in_transit_bytes, original.message->charge());

@@ -106,6 +106,8 @@ Bytes shared_queue_name(ByteView group, ByteView filter) {
         kSessionQueuePrefix, fmt::format("{}/{}", group, filter), kSharedQueueSuffix);
 }
 
-Bytes will_queue_name(ByteView client_id) { return mqtt_queue_name("mqtt-will-", client_id, ""); }
+Bytes will_queue_name(ByteView client_id) {
+    return mqtt_queue_name(kWillQueuePrefix, client_id, "");
+}
 
 }  // namespace lvt::broker::mqtt

@@ -438,6 +438,11 @@ class Refusals(MqttCase):
             self.done(status, "DELETE", "/queues/%2F/amq.mqtt.retained/contents", user="viewer",
                       password="pw")
 
+    def test_a_store_can_be_neither_followed_nor_paused(self):
+        self.publish(self.client("device"), "plant/setpoint", retain=True)
+        for method, action in (("GET", "tail"), ("PUT", "pause")):
+            self.done(400, method, f"/queues/%2F/amq.mqtt.retained/{action}")
+
     def test_a_store_with_entries_is_not_deleted_as_empty(self):
         self.publish(self.client("device"), "plant/setpoint", retain=True)
         self.assertEqual(1, self.get("/queues/%2F/amq.mqtt.retained")["messages"])

@@ -139,32 +139,17 @@ TEST_P(DeadLettersTest, ACycleWithoutARejectEndsEvenWithOldDeaths) {
     EXPECT_EQ(ready("a") + ready("b"), 0u);
 }
 
-/// As in RabbitMQ, the message circulates forever. Other clients must not be affected.
-TEST_P(DeadLettersTest, AnEndlessCycleDoesNotStarveOtherQueues) {
+TEST_P(DeadLettersTest, AnEarlierRejectionDoesNotKeepAMessageInACycle) {
     SimClient& c = client();
     declare(c, "work", dead_letters("", "a"));
     declare(c, "a", dead_letters("", "b").add_int("x-message-ttl", 0));
     declare(c, "b", dead_letters("", "a").add_int("x-max-length", 0));
-    declare(c, "other");
     c.publish(1, "", "work", "m");
     ASSERT_TRUE(c.get(1, "work", false));
-    SimClient& other = client();
-    other.consume(1, "other", true);
     c.nack(1, 1, false, false);
-    constexpr int kSteps = 40;
-    broker.run(kSteps);
-    for (const char* const body : {"1", "2", "3"}) {
-        other.publish(1, "", "other", body);
-        broker.run(kSteps);
-        const std::vector<Received> received = other.poll();
-        ASSERT_EQ(received.size(), 1u);
-        EXPECT_EQ(received.front().body, body);
-    }
-    EXPECT_TRUE(broker.core().has_work_left());
-    c.send(1, amqp::QueuePurge{0, "a", false});
-    c.send(1, amqp::QueuePurge{0, "b", false});
-    broker.run(kSteps);
-    EXPECT_EQ(c.poll().size(), 2u);
+    broker.run(200);
+    ASSERT_FALSE(broker.core().has_work_left());
+    EXPECT_EQ(ready("a") + ready("b"), 0u);
 }
 
 /// One turn cannot dead-letter this many messages.

@@ -194,6 +194,82 @@ TEST(Requeue, RequeuesAfterTheConsumerTimeout) {
     EXPECT_EQ(components.turn(), (Bodies{"m"}));
 }
 
+TEST(Requeue, TheConsumerTimeoutSparesWhatWaitsForAWorkerThatAdvances) {
+    CoreOptions options;
+    options.consumer_timeout = Milliseconds{50};
+    QueueComponents components(std::move(options));
+    Queue& queue = components.declare("q");
+    Consumer& worker = components.consume(queue, 4);
+    for (const char* const body : {"0", "1", "2", "3"}) components.publish(queue, body);
+    components.turn();
+    const auto ack_later = [&](DeliveryIndex index) {
+        components.pass(Milliseconds{30});
+        components.settlement.settle(components.channel, settle(worker, Outcome::ack, index, 1));
+        EXPECT_TRUE(components.queue_limits.run_timers().empty());
+        return components.turn();
+    };
+    EXPECT_EQ(ack_later(0), Bodies{});
+    EXPECT_EQ(ack_later(1), Bodies{});
+    // The worker skips a message, whose time therefore runs out.
+    EXPECT_EQ(ack_later(3), Bodies{});
+    components.pass(Milliseconds{20});
+    EXPECT_TRUE(components.queue_limits.run_timers().empty());
+    EXPECT_EQ(components.turn(), (Bodies{"2"}));
+}
+
+TEST(Requeue, AnMqttSubscriberHasNoConsumerTimeout) {
+    CoreOptions options;
+    options.consumer_timeout = Milliseconds{50};
+    QueueComponents components(std::move(options));
+    Queue& queue = components.declare("mqtt-subscription-deviceqos1");
+    components.consume(queue, 1);
+    components.publish(queue, "m");
+    EXPECT_EQ(components.turn(), (Bodies{"m"}));
+    components.pass(Milliseconds{50});
+    EXPECT_TRUE(components.queue_limits.run_timers().empty());
+    EXPECT_EQ(components.turn(), Bodies{});
+}
+
+TEST(QueueLimits, NoPolicyChangesTheDelayOfAWill) {
+    QueueComponents components;
+    Queue& queue =
+        components.declare("mqtt-will-device", amqp::Table().add_long("x-message-ttl", 5000));
+    queue.entry.policy.add_long("message-ttl", 10).add_long("expires", 10);
+    components.queue_limits.apply_settings(queue.entry);
+    EXPECT_EQ(queue.entry.settings.message_ttl_ms, 5000u);
+    EXPECT_FALSE(queue.entry.settings.expires_ms);
+}
+
+TEST(Consumers, SmallMessagesDoNotWaitForTheMemoryOfLargeOnes) {
+    QueueComponents components;
+    components.core.all_unacked.limit = 100'000;
+    Queue& queue = components.declare("q");
+    components.consume(queue, 1);
+    components.publish(queue, Bytes(300'000, 'x'));
+    EXPECT_EQ(components.turn().size(), 1u);
+    Consumer& other = components.consume(queue, 1);
+    components.publish(queue, "small");
+    components.publish(queue, Bytes(300'000, 'x'));
+    EXPECT_EQ(components.turn(), (Bodies{"small"}));
+    components.settlement.settle(components.channel, settle(other, Outcome::ack, 0, 1));
+    EXPECT_EQ(components.turn().size(), 0u);
+}
+
+TEST(Consumers, ALargeMessageFollowsAsSoonAsThePreviousOneIsSettled) {
+    for (const Outcome outcome : {Outcome::ack, Outcome::discard}) {
+        QueueComponents components;
+        components.core.all_unacked.limit = 100'000;
+        components.core.all_unacked.used = 200'000;
+        Queue& queue = components.declare("q");
+        Consumer& worker = components.consume(queue, 10);
+        for (int i = 0; i < 2; ++i) components.publish(queue, Bytes(300'000, 'x'));
+        EXPECT_EQ(components.turn().size(), 1u);
+        components.settlement.settle(components.channel, settle(worker, outcome, 0, 1));
+        components.consumers.large().resume_queues();
+        EXPECT_EQ(components.turn().size(), 1u);
+    }
+}
+
 TEST(Consumers, TheLongestWaitingConsumerResumesFirst) {
     QueueComponents components;
     Queue& queue = components.declare("q");

@@ -234,16 +234,51 @@ TEST_P(RemoteLoss, ExpiredMessagesStayInTheirQueueWhileTheirTargetIsDown) {
     SimClient& home = cluster.client(0);
     cluster.client(1).declare_queue(1, "dead");
     amqp::Table arguments;
-    arguments.add_long("x-message-ttl", 50).add_string("x-dead-letter-exchange", "");
+    arguments.add_long("x-message-ttl", 50).add_long("x-expires", 100);
+    arguments.add_string("x-dead-letter-exchange", "");
     declare(home, "q", arguments.add_string("x-dead-letter-routing-key", "dead"));
     cluster.cut(0, 1);
-    for (int i = 0; i < 30; ++i) home.publish(1, "", "q", Bytes(100'000, 'x'));
+    for (int i = 0; i < 80; ++i) home.publish(1, "", "q", Bytes(1'000'000, 'x'));
+    cluster.run();
+    cluster.advance(Milliseconds(2000));
+    EXPECT_GT(cluster.node(0).queue("q").messages_ready, 10u);
+    cluster.join(0, 1);
+    cluster.advance(Milliseconds(2000));
+    EXPECT_EQ(cluster.node(1).queue("dead").messages_ready, 80u);
+    home.call<amqp::ChannelClose>(1, amqp::QueueDeclare{.queue = "q", .passive = true});
+}
+
+TEST_P(RemoteLoss, AnAbsentNodeDoesNotStopTheDeadLettersForOtherQueues) {
+    SimClient& home = cluster.client(0);
+    cluster.client(1).declare_queue(1, "away");
+    declare(home, "near", {});
+    amqp::Table arguments;
+    arguments.add_long("x-message-ttl", 50).add_string("x-dead-letter-exchange", "");
+    declare(home, "retry", arguments);
+    home.call<amqp::QueueBindOk>(1, amqp::QueueBind{.queue = "retry", .exchange = "amq.fanout"});
+    cluster.cut(0, 1);
+    for (int i = 0; i < 30; ++i) home.publish(1, "amq.fanout", "away", Bytes(100'000, 'x'));
+    home.publish(1, "amq.fanout", "near", "last");
     cluster.run();
     cluster.advance(Milliseconds(200));
-    EXPECT_GT(cluster.node(0).queue("q").messages_ready, 15u);
-    cluster.join(0, 1);
-    cluster.advance(Milliseconds(200));
-    EXPECT_EQ(cluster.node(1).queue("dead").messages_ready, 30u);
+    EXPECT_EQ(cluster.node(0).queue("near").messages_ready, 1u);
+}
+
+TEST_P(RemoteLoss, AMoveLeavesTheMessagesIfTheNodeOfItsTargetIsDown) {
+    SimClient& home = cluster.client(0);
+    cluster.client(1).declare_queue(1, "target");
+    declare(home, "q", {});
+    publish_numbers(home, "q", 0, 3);
+    cluster.run();
+    cluster.cut(0, 1);
+    MoveMessages request;
+    request.vhost = "/";
+    request.queue = "q";
+    request.target = "target";
+    const AdminReply reply = cluster.node(0).administer(std::move(request));
+    EXPECT_EQ(reply.left, 3u);
+    EXPECT_EQ(reply.text, "the node of queue 'target' is down");
+    EXPECT_EQ(cluster.node(0).queue("q").messages_ready, 3u);
 }
 
 TEST_P(RemoteLoss, DeadLettersOnTheirWaySurviveACrash) {

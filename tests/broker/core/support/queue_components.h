@@ -50,6 +50,8 @@ private:
     void on_empty(Queue& queue) override { emptied.push_back(queue.entry.name); }
     void on_stream_due(Queue&) override {}
     bool move(RemoteMoves, const Queue&, storage::Seq, const MessagePtr&) override { return false; }
+    bool has_room_in_transit(const Queue&) const override { return true; }
+    bool is_down(const QueueEntry&) const override { return false; }
 };
 
 }  // namespace lvt::broker
