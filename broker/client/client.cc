@@ -196,6 +196,12 @@ Result<void> Client::flush() { return state_->flush(); }
 
 Result<Consumer> Client::consume(
     std::string_view queue, const ConsumeOptions& options, Handler handler) {
+    return subscribe(queue, options, std::move(handler), nullptr);
+}
+
+Result<Consumer> Client::subscribe(
+    std::string_view queue, const ConsumeOptions& options, Handler handler,
+    std::function<void()>* ask) {
     if (queue.empty()) return nameless_queue();
     if (!handler) return invalid("the handler is empty");
     if (options.prefetch == 0) return invalid("the prefetch count must not be 0");
@@ -214,7 +220,13 @@ Result<Consumer> Client::consume(
         .arguments = std::move(*arguments)};
     if (const Result<void> valid = lvt::api::check_names(method); !valid) return valid.error();
 
-    const auto state = std::make_shared<lvt::api::ConsumerState>(state_, std::move(handler));
+    const auto state =
+        std::make_shared<lvt::api::ConsumerState>(state_, std::move(handler), ask != nullptr);
+    if (ask) {
+        *ask = [weak = std::weak_ptr(state)] {
+            if (const auto alive = weak.lock()) alive->ask();
+        };
+    }
     Consumer consumer = lvt::api::Access::consumer(state);
     const Result<void> started =
         state->start(std::get<amqp::BasicConsume>(std::move(method)), std::move(own));

@@ -288,6 +288,11 @@ void ClientState::remove(const Stoppable& consumer) {
     std::erase_if(consumers_, [&](const auto& one) { return one.get() == &consumer; });
 }
 
+bool ClientState::prepare(Worker& worker) {
+    const std::lock_guard lock(executor_mutex_);
+    return executor_ || worker.start();
+}
+
 bool ClientState::execute(Worker& worker, std::function<void()>& task) {
     if (is_forked()) return false;
     const std::lock_guard lock(executor_mutex_);

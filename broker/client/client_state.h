@@ -71,6 +71,8 @@ public:
     Result<void> add(const std::shared_ptr<Stoppable>& consumer);
     void remove(const Stoppable& consumer);
 
+    /// Starts `worker` unless the host has an executor. Returns false if that fails.
+    bool prepare(Worker& worker);
     /// Gives a task to the host's executor, or to `worker` if there is none or it does not take the
     /// task. After close() it returns false and leaves the task alone.
     bool execute(Worker& worker, std::function<void()>& task);

@@ -11,6 +11,8 @@ constexpr int kDeliveriesPerTask = 64;
 
 Result<void> ConsumerState::start(amqp::BasicConsume method, leveret::ConsumeOptions options) {
     if (Result<void> added = client_->add(shared_from_this()); !added) return added;
+    if (!client_->prepare(worker_))
+        return Error{"no thread can be started for the handler", ErrorCode::other};
     return client_->await<void>([&](Engine& engine, Done done) {
         const auto subscription = std::make_shared<Subscription>(
             engine, std::move(method), std::move(options), shared_from_this(), std::move(done));
@@ -28,6 +30,13 @@ void ConsumerState::cancel() {
         subscription ? subscription->cancel(done) : done({});
     }));
     finish();
+}
+
+void ConsumerState::ask() {
+    if (client_->is_forked()) return;
+    const std::lock_guard lock(mutex_);
+    ++demand_;
+    if (!is_scheduled_) schedule();
 }
 
 void ConsumerState::stop() {
@@ -84,7 +93,7 @@ Deliveries ConsumerState::take_back() {
 
 /// Requires mutex_, so that no task is posted after stop().
 void ConsumerState::schedule() {
-    is_scheduled_ = !is_stopped_ && !waiting_.empty();
+    is_scheduled_ = has_work();
     if (!is_scheduled_) return;
     std::function<void()> task = [self = shared_from_this()] { self->run(); };
     client_->execute(worker_, task);
@@ -108,7 +117,8 @@ void ConsumerState::run() {
     std::unique_lock lock(mutex_);
     if (is_stopped_) return;
     is_running_ = true;
-    for (int count = 0; count < kDeliveriesPerTask && !is_stopped_ && !waiting_.empty(); ++count) {
+    for (int count = 0; count < kDeliveriesPerTask && has_work(); ++count) {
+        --demand_;
         std::unique_ptr<Received> next = std::move(waiting_.front());
         waiting_.pop_front();
         lock.unlock();

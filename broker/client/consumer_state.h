@@ -11,12 +11,17 @@ class ConsumerState final : public Inbox,
                             public Stoppable,
                             public std::enable_shared_from_this<ConsumerState> {
 public:
-    ConsumerState(std::shared_ptr<ClientState> client, leveret::Client::Handler handler)
-        : client_(std::move(client)), handler_(std::move(handler)) {}
+    /// With `is_on_demand`, the handler gets one delivery for each call of ask().
+    ConsumerState(
+        std::shared_ptr<ClientState> client, leveret::Client::Handler handler, bool is_on_demand)
+        : client_(std::move(client)),
+          handler_(std::move(handler)),
+          demand_(is_on_demand ? 0 : UINT64_MAX) {}
 
     Result<void> start(amqp::BasicConsume method, leveret::ConsumeOptions options);
     /// Works like stop() and finish(), and ends the subscription in between.
     void cancel();
+    void ask();
 
     void stop() override;
     void unsubscribe() override;
@@ -26,6 +31,8 @@ public:
     Deliveries take_back() override;
 
 private:
+    /// Requires mutex_.
+    bool has_work() const { return !is_stopped_ && !waiting_.empty() && demand_ > 0; }
     void schedule();
     void run();
     void call_handler(std::unique_ptr<Received> delivery);
@@ -42,6 +49,7 @@ private:
     /// It is read without the mutex while is_running_ is set.
     leveret::Client::Handler handler_;
     Deliveries waiting_;         // guarded by mutex_
+    std::uint64_t demand_;       // guarded by mutex_
     bool is_scheduled_ = false;  // guarded by mutex_
     bool is_running_ = false;    // guarded by mutex_
     bool is_stopped_ = false;    // guarded by mutex_

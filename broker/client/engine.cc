@@ -256,13 +256,16 @@ void Engine::restore_from(Topology::Entries::const_iterator next) {
     const auto on_reply = [this, key = next->first, channel = *borrowed](const auto& reply) {
         if (!is_restoring_) return;
         give_back(channel);
-        if (!reply && unrestored_.insert(key).second) {
+        const bool is_first_failure = !reply && unrestored_.insert(key).second;
+        if (is_first_failure) {
             const Error& error = reply.error();
             report({"cannot restore a declaration or binding: " + error.message, error.code});
         }
         // The previous connection may still own an exclusive queue, or a queue's node may be down.
-        if (!reply && std::get<0>(key) == Topology::Kind::queue &&
-            reply.error().code != ErrorCode::invalid) {
+        // The end of that queue may also have deleted an auto-delete exchange just now.
+        const bool is_queue = std::get<0>(key) == Topology::Kind::queue;
+        if (is_queue ? !reply && reply.error().code != ErrorCode::invalid
+                     : is_first_failure && reply.error().code == ErrorCode::not_found) {
             restore_at_ = now() + kRestoreRetry;
             wake_at(*restore_at_);
         }

@@ -19,14 +19,13 @@ amqp::BasicConsume at_offset(amqp::BasicConsume method, const leveret::Value& of
     return method;
 }
 
-/// Sends the first method, which declares a queue, and then its bindings.
-void restore_queue(Engine& engine, const std::vector<amqp::Method>& methods) {
-    start_call(engine, methods.front(), [&engine, methods](const auto& declared) {
-        for (std::size_t at = 1; declared && at < methods.size(); ++at) {
-            start_call(engine, methods[at], [&engine](const auto& bound) {
-                if (!bound) engine.report(bound.error());
-            });
-        }
+/// Sends the first method, which declares a queue, and then the others one at a time.
+void restore_queue(Engine& engine, const std::vector<amqp::Method>& methods, std::size_t at = 0) {
+    if (at == methods.size()) return;
+    start_call(engine, methods[at], [&engine, methods, at](const auto& reply) {
+        if (!reply && at == 0) return;
+        if (!reply) engine.report(reply.error());
+        restore_queue(engine, methods, at + 1);
     });
 }
 

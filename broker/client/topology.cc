@@ -56,8 +56,15 @@ std::vector<amqp::Method> Topology::methods_of(const Bytes& queue) const {
     std::vector<amqp::Method> methods;
     for (const auto& [key, method] : entries_) {
         const Kind kind = std::get<0>(key);
-        if ((kind == Kind::queue || kind == Kind::queue_binding) && std::get<1>(key) == queue)
-            methods.push_back(method);
+        if ((kind != Kind::queue && kind != Kind::queue_binding) || std::get<1>(key) != queue)
+            continue;
+        if (const auto* const bind = std::get_if<amqp::QueueBind>(&method)) {
+            const auto found = entries_.find(key_of(Kind::exchange, bind->exchange));
+            if (found != entries_.end() &&
+                std::get<amqp::ExchangeDeclare>(found->second).auto_delete)
+                methods.push_back(found->second);
+        }
+        methods.push_back(method);
     }
     return methods;
 }

@@ -32,7 +32,8 @@ public:
     void remember(const Entries& entries, Milliseconds now);
     const Entries& entries() const { return entries_; }
 
-    /// Returns the declaration of the queue, followed by its bindings.
+    /// Returns the declaration of the queue, followed by its bindings. An auto-delete exchange may
+    /// have gone with the queue, so its declaration precedes its binding.
     std::vector<amqp::Method> methods_of(const Bytes& queue) const;
 
     /// Counts a consumer. An auto-delete queue is forgotten with its last one.

@@ -2,6 +2,8 @@
 
 #include "storage/named_thread.h"
 
+#include <system_error>
+
 namespace lvt::api {
 
 Worker::~Worker() {
@@ -16,12 +18,22 @@ void Worker::post(std::function<void()> task) {
         ++queue_->posted;
     }
     queue_->changed.notify_one();
+    (void)start();
+}
+
+bool Worker::start() {
     const std::lock_guard lock(thread_mutex_);
-    if (!thread_.joinable()) thread_ = named_thread(name_, [queue = queue_] { run(*queue); });
+    try {
+        if (!thread_.joinable()) thread_ = named_thread(name_, [queue = queue_] { run(*queue); });
+    } catch (const std::system_error&) {
+        return false;
+    }
+    return true;
 }
 
 void Worker::join() {
     end();
+    if (queue_->finished < posted()) (void)start();
     const std::lock_guard lock(thread_mutex_);
     if (thread_.joinable()) thread_.join();
 }

@@ -25,7 +25,10 @@ public:
     Worker(const Worker&) = delete;
     Worker& operator=(const Worker&) = delete;
 
-    /// Must not be called after join().
+    /// Starts the thread unless it runs. Returns false if the system has no thread left.
+    [[nodiscard]] bool start();
+    /// Must not be called after join(). If the thread cannot be started, the task waits for the next
+    /// call of post() or join().
     void post(std::function<void()> task);
     /// Waits until all tasks have run. The worker's own thread must not call it.
     void join();

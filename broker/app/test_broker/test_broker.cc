@@ -205,9 +205,11 @@ bool TestBroker::publish(
         "/api/exchanges/{}/{}/publish",
         lvt::percent_encoded(text_at(running_->facts, "vhost")),
         lvt::percent_encoded(exchange.empty() ? "amq.default" : exchange));
+    json::value given = json::parse(properties);
+    if (given.is_object()) given.get_object().emplace("delivery_mode", 2);
     const json::object message{
         {"routing_key", routing_key},
-        {"properties", json::parse(properties)},
+        {"properties", std::move(given)},
         {"payload", lvt::base64_encoded(body)},
         {"payload_encoding", "base64"}};
     const Reply reply = call("POST", path, json::serialize(message));

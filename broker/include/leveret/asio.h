@@ -58,12 +58,19 @@ std::function<void(Outcome)> as_callback(Handler handler) {
 
 /// Matches the deliveries of a consumer with the operations that wait for one. Any thread may use
 /// it. It calls waiters under its lock, which is safe because they only post.
+///
+/// It asks for a delivery only when an operation waits. The others stay in the client, which can
+/// return them without counting them as delivered.
 class Inbox {
 public:
     using Waiter = std::function<void(Result<Delivery>)>;
 
+    /// Requests one call of put(). It is set before the first wait().
+    std::function<void()> ask;
+
     void put(Delivery delivery) {
         const std::lock_guard lock(mutex_);
+        --asked_;
         if (is_closed_) return static_cast<void>(delivery.requeue());
         if (waiters_.empty()) return ready_.push_back(std::move(delivery));
         waiters_.extract(waiters_.begin()).mapped()(std::move(delivery));
@@ -74,11 +81,17 @@ public:
         return ++last_ticket_;
     }
     void wait(std::uint64_t ticket, Waiter waiter) {
-        const std::lock_guard lock(mutex_);
+        std::unique_lock lock(mutex_);
         if (is_closed_) return waiter(cancelled());
-        if (ready_.empty()) return static_cast<void>(waiters_.emplace(ticket, std::move(waiter)));
-        waiter(std::move(ready_.front()));
-        ready_.pop_front();
+        if (!ready_.empty()) {
+            waiter(std::move(ready_.front()));
+            return ready_.pop_front();
+        }
+        waiters_.emplace(ticket, std::move(waiter));
+        if (asked_ >= waiters_.size()) return;
+        ++asked_;
+        lock.unlock();
+        ask();
     }
     void withdraw(std::uint64_t ticket) {
         const std::lock_guard lock(mutex_);
@@ -97,7 +110,9 @@ private:
     static Error cancelled() { return {"the consumer was cancelled", ErrorCode::closed}; }
 
     std::mutex mutex_;
+    /// These deliveries were requested for operations that have been withdrawn.
     std::deque<Delivery> ready_;
+    std::size_t asked_ = 0;
     std::map<std::uint64_t, Waiter> waiters_;
     std::uint64_t last_ticket_ = 0;
     bool is_closed_ = false;
@@ -143,8 +158,11 @@ public:
     static Result<AsyncConsumer> start(
         Client& client, std::string_view queue, const ConsumeOptions& options = {}) {
         auto inbox = std::make_shared<detail::Inbox>();
-        Result<Consumer> consumer = client.consume(
-            queue, options, [inbox](Delivery delivery) { inbox->put(std::move(delivery)); });
+        Result<Consumer> consumer = client.subscribe(
+            queue,
+            options,
+            [inbox](Delivery delivery) { inbox->put(std::move(delivery)); },
+            &inbox->ask);
         if (!consumer) return consumer.error();
         return AsyncConsumer(std::move(inbox), std::move(consumer).value());
     }

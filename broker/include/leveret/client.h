@@ -297,7 +297,13 @@ public:
 
 private:
     friend struct lvt::api::Access;
+    friend class AsyncConsumer;
     explicit Client(std::shared_ptr<lvt::api::ClientState> state);
+    /// Works like consume(). If `ask` is not null, it gets a function, and the handler gets one
+    /// delivery for each call of that.
+    Result<Consumer> subscribe(
+        std::string_view queue, const ConsumeOptions& options, Handler handler,
+        std::function<void()>* ask);
 
     std::shared_ptr<lvt::api::ClientState> state_;
 };

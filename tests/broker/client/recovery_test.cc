@@ -93,6 +93,18 @@ TEST(TransientQueue, IsDeclaredAgainWhenItsNodeDies) {
     EXPECT_EQ(inbox.take().body(), "heard");
 }
 
+TEST(Topology, RestoresAnAutoDeleteExchangeBeforeTheBindingOfALostQueue) {
+    lvt::api::Topology topology;
+    topology.record(amqp::ExchangeDeclare{.exchange = "brief", .auto_delete = true}, 0ms);
+    topology.record(amqp::ExchangeDeclare{.exchange = "lasting"}, 0ms);
+    topology.record(amqp::QueueDeclare{.queue = "q"}, 0ms);
+    topology.record(amqp::QueueBind{0, "q", "brief"}, 0ms);
+    topology.record(amqp::QueueBind{0, "q", "lasting"}, 0ms);
+    const std::vector<amqp::Method> methods = topology.methods_of("q");
+    ASSERT_EQ(methods.size(), 4u);
+    EXPECT_EQ(std::get<amqp::ExchangeDeclare>(methods[1]).exchange, "brief");
+}
+
 TEST(Topology, ForgetsAnAutoDeleteExchangeWithItsLastBinding) {
     lvt::api::Topology topology;
     topology.record(amqp::ExchangeDeclare{.exchange = "outer", .auto_delete = true}, 0ms);

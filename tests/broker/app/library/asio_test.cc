@@ -72,6 +72,17 @@ TEST_F(AsioClient, ACoroutineReceivesInOrder) {
     EXPECT_EQ(bodies, "123");
 }
 
+TEST_F(AsioClient, WhatWasNotReceivedDoesNotCountAsDelivered) {
+    for (const char* const body : {"1", "2", "3", "4"})
+        client.publish({.routing_key = "jobs", .body = body}).value();
+    auto jobs = leveret::AsyncConsumer::start(client, "jobs").value();
+    std::string bodies;
+    run(receive_three(jobs, bodies));
+    jobs.cancel();
+    const auto left = client.get("jobs", std::chrono::minutes(1)).value();
+    EXPECT_TRUE(left && left->body() == "4" && !left->redelivered());
+}
+
 TEST_F(AsioClient, AHandlerNeverRunsWithinTheCall) {
     client.close().value();
     std::optional<leveret::ErrorCode> code;
