@@ -49,7 +49,7 @@ public:
         if (handshake_) read_upgrade(input, now);
         // NOLINTNEXTLINE(*-member-init): the reader writes the bytes that it returns.
         std::array<char, kUnmaskedBytes> scratch;
-        while (!input.empty() && (!is_closed_ || awaits_close_)) {
+        while (!input.empty() && !postponed_close_ && (!is_closed_ || awaits_close_)) {
             using Kind = FrameReader::Step::Kind;
             const FrameReader::Step step = reader_.next(input, scratch);
             const bool is_last = step.kind == Kind::close || step.kind == Kind::error;
@@ -60,7 +60,7 @@ public:
             if (step.kind == Kind::data) inner_->on_bytes(step.payload, now);
             // RFC 6455 permits answering only the latest ping.
             if (step.kind == Kind::ping) pong_ = std::make_unique<Bytes>(step.payload);
-            if (is_last) close(step.code, now);
+            if (is_last) on_last_frame(step.code, now);
         }
     }
     std::size_t on_effects(std::span<LaneEffect> effects, Time now) override {
@@ -70,6 +70,7 @@ public:
         if (!inner_) return;
         inner_->end_of_turn(now);
         if (is_closed_) return;
+        if (postponed_close_ && !is_inner_busy()) return close(*postponed_close_, now);
         frame_output(now);
         if (!inner_->done() || !inner_->output_buffer().empty()) return;
         close(CloseCode::normal, now);
@@ -97,7 +98,7 @@ public:
     }
 
     bool wants_read() override {
-        return is_closed_ ? awaits_close_ : !inner_ || inner_->wants_read();
+        return is_closed_ ? awaits_close_ : !inner_ || (!postponed_close_ && inner_->wants_read());
     }
     bool done() const override {
         return is_closed_ && !awaits_close_ && (!inner_ || inner_->done());
@@ -217,6 +218,16 @@ private:
         output_.append(payload);
     }
 
+    bool is_inner_busy() { return !inner_->done() && !inner_->wants_read(); }
+
+    /// Over TCP, a session learns of the end only when it reads again. It must be the same here,
+    /// because it may hold input that it has not handled yet.
+    void on_last_frame(CloseCode code, Time now) {
+        if (!is_inner_busy()) return close(code, now);
+        postponed_close_ = code;
+        deadline_ = now.monotonic + close_timeout_;
+    }
+
     void close(CloseCode code, Time now) {
         frame_output(now);
         const auto number = static_cast<std::uint16_t>(code);
@@ -247,6 +258,8 @@ private:
     std::size_t unframed_ = 0;
     std::unique_ptr<Bytes> pong_;
     std::optional<Milliseconds> deadline_;
+    /// The client's last frame has arrived, and gets this answer when the inner session is ready.
+    std::optional<CloseCode> postponed_close_;
     bool is_closed_ = false;
     /// The socket stays open for the client's close frame. Otherwise that frame would cause a
     /// reset, which a browser reports as an abnormal end.

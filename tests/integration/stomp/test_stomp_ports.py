@@ -13,6 +13,7 @@ from certificates import Authority
 from cluster_nodes import PortHolder
 from leveret_broker import LEVERET, main, needs_own_broker
 from management_api import basic
+from raw_stomp import encode
 from stomp_case import LISTENERS, StompCase
 
 JOBS = {"destination": "/queue/jobs"}
@@ -31,6 +32,18 @@ class Limits(StompCase):
                 client = self.open(protocol) if data is before_login else self.client(protocol)
                 client.write(data)
                 self.fails(client.read(), "Frame too large")
+
+    def test_the_frames_before_a_websocket_s_close_frame_take_effect(self):
+        self.does(self.client(), "SEND", JOBS, b"first")
+        client = self.client("http/web-stomp")
+        within = {"transaction": "t"}
+        frames = (encode("BEGIN", within) + encode("SEND", JOBS | within, b"second")
+                  + encode("COMMIT", within) + encode("SEND", JOBS, b"third"))
+        frame = websocket.ABNF.create_frame
+        client.socket.sendall(frame(frames, websocket.ABNF.OPCODE_BINARY).format()
+                              + frame(b"\x03\xe8", websocket.ABNF.OPCODE_CLOSE).format())
+        self.assertIsNone(client.read())
+        self.eventually(lambda: self.ready("jobs") == 3)
 
     def test_clients_that_do_not_log_in_are_closed(self):
         self.restart_with("handshake_timeout=200")
