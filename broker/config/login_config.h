@@ -45,12 +45,15 @@ struct LoginConfig {
 
     /// Returns true if LDAP decides permissions, and has no query for them.
     [[nodiscard]] bool ldap_grants_everything() const {
-        const auto decides = [](const ChainEntry& entry) { return entry.authz == "ldap"; };
         const auto has_query = [this](const std::string& kind) {
             return settings.contains("auth_ldap.queries." + kind + "_access");
         };
-        return (std::ranges::any_of(chain, decides) || std::ranges::any_of(http_chain, decides)) &&
-               !has_query("vhost") && !has_query("resource") && !has_query("topic");
+        return ldap_authorizes() && !has_query("vhost") && !has_query("resource") &&
+               !has_query("topic");
+    }
+    [[nodiscard]] bool ldap_authorizes() const {
+        const auto decides = [](const ChainEntry& entry) { return entry.authz == "ldap"; };
+        return std::ranges::any_of(chain, decides) || std::ranges::any_of(http_chain, decides);
     }
     [[nodiscard]] bool uses(std::string_view backend) const {
         for (const auto* const entries : {&chain, &http_chain}) {

@@ -163,6 +163,9 @@ std::shared_ptr<AccessDecider> ServiceBackend::make_decider(Account account, boo
     Bytes scope;
     if (is_shared) {
         add_key_fields(scope, {account.user, account.dn, account.client_id});
+        // A refusal because of an outdated password must not apply to those who have the new one.
+        if (service_.needs_password)
+            add_key_fields(scope, {hash_password(account.password, salt_)});
         for (const Bytes& tag : account.tags) add_key_fields(scope, {tag});
     } else {
         scope = fmt::format("#{}", ++last_decider_);

@@ -38,11 +38,34 @@ Result<void> check_owner_of_optional_file(const ConfigSources& sources) {
             "it has another owner than the main file. To have it read, name it in {}", kVariable)};
 }
 
-/// Returns true if the text has an LDAP query for permissions outside its comments.
-bool has_ldap_rule(std::string_view text) {
-    return std::ranges::any_of(split(text, '\n'), [](std::string_view line) {
-        return line.substr(0, line.find('%')).find("_access_query") != line.npos;
-    });
+/// Returns true if the text has a query for permissions or a demand for TLS that `logins` lacks.
+/// The text may not parse, so only its words outside comments count.
+bool has_further_ldap_rule(std::string_view text, const LoginConfig& logins) {
+    std::string words;
+    for (const std::string_view line : split(text, '\n'))
+        for (const char one : line.substr(0, line.find('%')))
+            if (one > ' ') words += one;
+    const auto has = [&words](const std::string& word) {
+        return words.find(word) != std::string::npos;
+    };
+    const auto lacks = [&logins](const std::string& key) {
+        return !logins.settings.contains("auth_ldap." + key);
+    };
+    for (const std::string kind : {"vhost", "resource", "topic"})
+        if (has(kind + "_access_query") && lacks("queries." + kind + "_access") &&
+            logins.ldap_authorizes())
+            return true;
+    return (has("use_ssl,true") || has("use_starttls,true")) && lacks("use_ssl") &&
+           lacks("use_starttls");
+}
+
+/// Returns true for a setting that only keeps clients out, and needs no other one of its file.
+bool only_restricts(const Assignment& one, bool knows_authorities) {
+    const std::string key = canonical_key(one.key);
+    if (key == "ssl_options.verify") return knows_authorities && one.value == "verify_peer";
+    if (key == "ssl_options.fail_if_no_peer_cert") return knows_authorities && one.value == "true";
+    if (key.ends_with(".allow_anonymous")) return one.value == "false";
+    return key == "management.disable_basic_auth" && one.value == "true";
 }
 
 bool is_about_logins(const std::string& key) {
@@ -78,28 +101,39 @@ bool has_only_regular_files(const ConfigSources& sources) {
 
 void note_lost_rules(const LeftOutFile& file, LoginConfig& logins) {
     // Only LDAP allows everything if its rules are missing.
-    if (file.path.empty() || !logins.ldap_grants_everything()) return;
+    if (file.path.empty() || !logins.uses("ldap")) return;
     const Result<std::string> text = read_text_file(file.path, kConfBytesMax);
-    if (text.has_value() && has_ldap_rule(*text)) logins.lost_rules["ldap"] = file.why;
+    if (text.has_value() && has_further_ldap_rule(*text, logins))
+        logins.lost_rules["ldap"] = file.why;
 }
 
 void drop_unsafe_settings(
     const std::filesystem::path& optional_file, std::vector<Assignment>& given,
     std::vector<std::string>& warnings) {
     if (optional_file.empty()) return;
-    const auto is_its_own = [prefix = optional_file.string() + ':'](const Assignment& one) {
-        return one.source.starts_with(prefix) && !is_about_logins(canonical_key(one.key));
+    const std::string prefix = optional_file.string() + ':';
+    const bool knows_authorities = std::ranges::any_of(given, [&](const Assignment& one) {
+        return !one.source.starts_with(prefix) &&
+               canonical_key(one.key) == "ssl_options.cacertfile";
+    });
+    const auto is_droppable = [&](const Assignment& one) {
+        return one.source.starts_with(prefix) && !is_about_logins(canonical_key(one.key)) &&
+               !only_restricts(one, knows_authorities);
     };
     const auto unsafe = std::ranges::find_if(given, [&](const Assignment& one) {
-        return is_its_own(one) && names_port_file_or_peer(canonical_key(one.key));
+        return is_droppable(one) && names_port_file_or_peer(canonical_key(one.key));
     });
     if (unsafe == given.end()) return;
+    std::string dropped;
+    for (const Assignment& one : given)
+        if (is_droppable(one)) dropped += (dropped.empty() ? "" : ", ") + one.key;
     warnings.push_back(fmt::format(
-        "{}: {}: ports, TLS, files and peers belong in the main configuration file, so only the "
-        "settings of login backends are read from this one",
+        "{}: {}: ports, TLS, files and peers belong in the main configuration file, so these "
+        "settings of this one are ignored: {}",
         unsafe->source,
-        unsafe->key));
-    std::erase_if(given, is_its_own);
+        unsafe->key,
+        dropped));
+    std::erase_if(given, is_droppable);
 }
 
 Result<Config> load_with_optional_file(const ConfigSources& sources, LoadSources load) {

@@ -16,9 +16,9 @@ void note_lost_rules(const LeftOutFile& file, LoginConfig& logins);
 
 using LoadSources = Result<Config> (*)(const ConfigSources& sources, LeftOutFile left_out);
 
-/// Keeps only the optional file's login settings, and warns, if it has one that could stop a start
-/// after the loader has accepted it, such as a port. The other settings may depend on that one: a
-/// file can open `guest` to the network because it listens only on loopback.
+/// Keeps only the optional file's login settings and restrictions, and warns, if it has a setting
+/// that could stop a start after the loader has accepted it, such as a port. The others may depend
+/// on that one: a file can open `guest` to the network because it listens only on loopback.
 void drop_unsafe_settings(
     const std::filesystem::path& optional_file, std::vector<Assignment>& given,
     std::vector<std::string>& warnings);

@@ -1,5 +1,6 @@
 #include "broker/links/runtime/bridge.h"
 
+#include "broker/auth/access.h"
 #include "broker/net/io/event_loop.h"
 #include "protocol/amqp/properties.h"
 #include "protocol/base/log_text.h"
@@ -161,6 +162,7 @@ bool Bridge::is_about_message(const EndpointError& error) const {
         case amqp::ReplyCode::frame_error:
             return true;
         case amqp::ReplyCode::access_refused:
+            if (error.text.find(kBackendFailed) != std::string::npos) return false;
             return options_.keeps_exchanges ||
                    error.text.find("access to topic") != std::string::npos;
         case amqp::ReplyCode::not_found:

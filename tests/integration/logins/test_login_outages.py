@@ -178,6 +178,11 @@ class Outage(LoginCase):
         with self.assertRaisesRegex(pika.exceptions.ChannelClosedByBroker, "returned an error"):
             self.publish_until(channel, lambda: False)
 
+    def test_the_http_api_does_not_take_a_failed_check_for_a_refusal(self):
+        self.start(*self.http_service(), *BOTH)
+        self.fail_requests("resource")
+        self.done(503, "PUT", "/queues/%2F/jobs", {}, user="bob", password="pw-bob")
+
     def test_no_protocol_takes_an_outage_for_a_wrong_password(self):
         self.start(*self.http_service(), *BOTH, "mqtt.listeners.tcp.1=127.0.0.1:0",
                    "stomp.listeners.tcp.1=127.0.0.1:0")

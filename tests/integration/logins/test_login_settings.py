@@ -75,6 +75,20 @@ class Settings(LoginCase):
             self.write(terms=terms)
             self.is_disabled("advanced.config is left out")
 
+    def test_a_broken_advanced_config_with_a_further_rule_or_tls_lets_nobody_in(self):
+        for terms in ("{resource_access_query, {constant, false}", "{use_starttls, true"):
+            self.write("auth_ldap.queries.vhost_access = {constant, true}", terms=terms)
+            self.is_disabled("advanced.config is left out")
+
+    def test_restrictions_beside_a_port_in_advanced_config_stay(self):
+        self.write()
+        (self.directory / "advanced.config").write_text("""[
+            {rabbit, [{ssl_listeners, [5671]}, {heartbeat, 7}]},
+            {rabbitmq_mqtt, [{allow_anonymous, false}]}].""")
+        settings = self.run_command("config").stdout
+        self.assertRegex(settings, r"are ignored: .*heartbeat")
+        self.assertRegex(settings, r"mqtt.allow_anonymous = false")
+
     def test_a_broken_advanced_config_with_only_the_chain_is_reported(self):
         self.write()
         (self.directory / "advanced.config").write_text("[{rabbit, [{auth_backends, [internal]},]")
