@@ -187,17 +187,22 @@ public:
         ClusterServer* const cluster = hooks_.cluster();
         if (!cluster) return request.done(no_cluster());
         const bool is_member = cluster->status().nodes.size() > 1;
-        const Topology& topology = request.topology();
-        const std::string held =
-            is_member ? describe_loss(topology, {.node = topology.node(), .hands_over = true}) : "";
-        if (!held.empty() && !request.args.contains("give_up_messages"))
-            return request.fail(fmt::format(
+        const auto may_leave = [this, request, is_member] {
+            if (!is_member || request.args.contains("give_up_messages")) return true;
+            const Topology& topology = node_.core.topology();
+            const std::string held =
+                describe_loss(topology, {.node = topology.node(), .hands_over = true});
+            if (held.empty()) return true;
+            request.fail(fmt::format(
                 "this node holds messages that would be lost: {}. Let them be consumed first, or "
                 "give them up with --give-up-messages",
                 held));
-        depart(*cluster, on_core([request](const ClusterOutcome& outcome) {
+            return false;
+        };
+        const auto respond = [request](const ClusterOutcome& outcome) {
             request.done(answer_of_departure(outcome.kind, request.node.name));
-        }));
+        };
+        if (may_leave()) depart(*cluster, on_core(respond), may_leave);
     }
 
     template <bool Force>
@@ -223,14 +228,18 @@ private:
         };
     }
 
-    /// Hands this node's replicas to other members, and then leaves the cluster.
-    void depart(ClusterServer& cluster, ClusterServer::Done done) {
+    /// Hands this node's replicas to other members, and then leaves the cluster. Messages may arrive
+    /// during the handover, so `may_leave` is asked after it. If it refuses, `done` is not called.
+    void depart(
+        ClusterServer& cluster, ClusterServer::Done done, std::function<bool()> may_leave = {}) {
         const std::vector<cluster::NodeId> others = cluster.status().others;
         if (others.empty()) return cluster.leave(std::move(done));
-        handover_.begin(others, [&cluster, done = std::move(done)](bool handed_over) {
-            if (!handed_over) return done({Kind::keeps_queues});
-            cluster.leave(done);
-        });
+        handover_.begin(
+            others,
+            [&cluster, done = std::move(done), may_leave = std::move(may_leave)](bool handed_over) {
+                if (!handed_over) return done({Kind::keeps_queues});
+                if (!may_leave || may_leave()) cluster.leave(done);
+            });
     }
 
     /// Describes the messages that only this node's data directory has.

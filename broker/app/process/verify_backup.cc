@@ -54,7 +54,8 @@ Result<json::object> read_gaps(const std::filesystem::path& backup) {
 }
 
 /// Lists the durable queues. The messages in a delaying exchange have the type "delayed". The
-/// number of messages is null for a queue that only other nodes had.
+/// number of messages is null for a queue that only other nodes had. A queue is `partial` if the
+/// backup has some of its messages, but may lack others.
 json::object describe_contents(const Topology& topology, const json::object& gaps) {
     std::map<std::tuple<Bytes, Bytes, Bytes>, std::uint64_t> counts;
     topology.for_each_entry([&counts](const QueueEntry& queue) {
@@ -66,20 +67,27 @@ json::object describe_contents(const Topology& topology, const json::object& gap
             delays ? delays->name() : queue.name,
             Bytes(delays ? "delayed" : queue_type_name(queue.settings.type))}] += record->count();
     });
-    std::set<std::pair<Bytes, Bytes>> missing;
-    for (const json::value& queue : array_field(gaps, "missing_queues"))
-        missing.emplace(string_field(queue, "vhost"), string_field(queue, "name"));
+    const auto queues_in = [&gaps](const char* list) {
+        std::set<std::pair<Bytes, Bytes>> names;
+        for (const json::value& queue : array_field(gaps, list))
+            names.emplace(string_field(queue, "vhost"), string_field(queue, "name"));
+        return names;
+    };
+    const auto missing = queues_in("missing_queues");
+    const auto incomplete = queues_in("incomplete_queues");
     json::array queues;
     std::uint64_t messages = 0;
     for (const auto& [key, count] : counts) {
         const auto& [vhost, name, type] = key;
         const bool is_missing = count == 0 && missing.contains({vhost, name});
+        const bool has_gap = missing.contains({vhost, name}) || incomplete.contains({vhost, name});
         messages += count;
         queues.push_back(json::object{
             {"vhost", json_text(vhost)},
             {"name", json_text(name)},
             {"type", type},
-            {"messages", is_missing ? json::value() : json::value(count)}});
+            {"messages", is_missing ? json::value() : json::value(count)},
+            {"partial", has_gap && !is_missing}});
     }
     return {
         {"vhosts", topology.vhosts().size()},
@@ -153,8 +161,11 @@ int run_verify(const VerifyArguments& arguments, bool as_json) {
         return 0;
     }
     json::array queues = array_field(*contents, "queues");
-    for (json::value& queue : queues)
-        if (queue.at("messages").is_null()) queue.at("messages") = "on other nodes";
+    for (json::value& queue : queues) {
+        json::value& count = queue.at("messages");
+        if (count.is_null()) count = "on other nodes";
+        if (queue.at("partial").as_bool()) count = json::serialize(count) + " (only a part)";
+    }
     print_rows(std::cout, queues, {"vhost", "name", "type", "messages"}, {});
     std::cout << fmt::format(
         "The backup is intact. It has {} virtual host(s), {} user(s) and {} message(s).\n",

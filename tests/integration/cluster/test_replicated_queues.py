@@ -251,6 +251,24 @@ class ReplicatedTest(OperateCase):
         self.await_member_count(home, 3)
         self.assertNotIn(self.name(leaving), self.members(home)[0])
 
+    def test_a_node_stays_if_it_gets_a_message_during_its_handover(self):
+        cluster = self.cluster(4)
+        home = cluster.nodes[0]
+        self.channel(home).queue_declare("q", durable=True)
+        self.await_member_count(home, 3)
+        members = self.members(home)[0]
+        leaving, stalled = [node for node in cluster.nodes[1:] if self.name(node) in members]
+        channel = self.channel(leaving)
+        channel.queue_declare("local")
+        # Another shard must be copied to the stalled node, so the handover cannot end.
+        stalled.broker.process.send_signal(signal.SIGSTOP)
+        with ThreadPoolExecutor() as pool:
+            left = pool.submit(self.ctl, leaving, "leave_cluster", code=69)
+            await_true(lambda: self.name(leaving) not in self.members(home)[0], home.log)
+            channel.basic_publish("", "local", b"m")
+            stalled.broker.process.send_signal(signal.SIGCONT)
+            self.assertIn("would be lost: 1 in queue 'local'", left.result())
+
     def test_a_node_that_joins_gets_its_share_and_may_replace_another(self):
         cluster = Cluster(self.directory, 4, 3, replicate=None)
         self.addCleanup(cluster.close)

@@ -94,7 +94,8 @@ class Follower(OperateCase):
                       self.ctl(survivor, "backup", "--allow-incomplete", str(backup)))
         self.assertEqual({("quorum", "quorum"): 0, ("classic", "classic"): None},
                          counts(backup, self.directory))
-        self.assertIn("may lack confirmed data", verify(backup, self.directory).stdout)
+        self.assertRegex(verify(backup, self.directory).stdout,
+                         r"(?s)0 \(only a part\).*may lack confirmed data")
 
 
 if __name__ == "__main__":
