@@ -9,9 +9,12 @@
 // Formatting is done before spdlog sees a line: its own copy of fmt stays out.
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
+#include <poll.h>
 #include <spdlog/pattern_formatter.h>
+#include <unistd.h>
 
 #include <atomic>
+#include <climits>
 #include <cstdio>
 #include <mutex>
 
@@ -75,19 +78,45 @@ struct LogOutput {
     LineFormat format;
 };
 
+/// If the console is a pipe whose reader has stalled, it drops lines instead of stopping the broker.
 struct ConsoleOutput : LogOutput {
     ConsoleOutput(LogLevel least, bool json, std::FILE* stream)
-        : LogOutput(least, json), stream(stream) {}
+        : LogOutput(least, json),
+          stream(stream),
+          may_block(::lseek(::fileno(stream), 0, SEEK_CUR) < 0) {}
 
     void write(LogLevel level, std::string_view line) {
         const std::lock_guard lock(mutex);
         spdlog::memory_buf_t text;
+        if (is_within_line) text.push_back('\n');
+        if (missing > 0)
+            format.append(
+                text, LogLevel::warning, fmt::format("{} lines are missing here", missing));
         format.append(text, level, line);
-        std::fwrite(text.data(), 1, text.size(), stream);
-        std::fflush(stream);
+        // A pipe that is ready takes PIPE_BUF bytes without blocking.
+        std::string_view rest(text.data(), text.size());
+        while (!rest.empty() && is_ready()) {
+            const std::string_view part = rest.substr(0, PIPE_BUF);
+            std::fwrite(part.data(), 1, part.size(), stream);
+            std::fflush(stream);
+            is_within_line = !part.ends_with('\n');
+            missing = 0;
+            rest.remove_prefix(part.size());
+        }
+        if (!rest.empty()) ++missing;
+    }
+
+    /// Only the first line of a stall waits.
+    bool is_ready() const {
+        constexpr int kPatienceMs = 500;
+        pollfd one{::fileno(stream), POLLOUT, 0};
+        return !may_block || ::poll(&one, 1, missing > 0 ? 0 : kPatienceMs) != 0;
     }
 
     std::FILE* stream;
+    const bool may_block;
+    std::uint64_t missing = 0;
+    bool is_within_line = false;
 };
 
 /// Replaces spdlog's file sink, which throws when a write fails, and writes to a null pointer after

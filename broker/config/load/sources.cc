@@ -112,9 +112,13 @@ fs::path default_data_dir(const std::map<std::string, std::string>& environment)
     if (const Image image; image.is_here()) return image.data_dir();
     std::error_code error;
     const fs::path rabbitmq = "/var/lib/rabbitmq";
-    if (fs::is_directory(rabbitmq, error) && !fs::exists(rabbitmq / "mnesia", error))
-        return rabbitmq;
-    return "/var/lib/leveret";
+    const fs::path own = "/var/lib/leveret";
+    // The broker stays with its data if RabbitMQ's directory appears beside it later.
+    const bool has_data =
+        fs::exists(rabbitmq / "FORMAT", error) && !fs::exists(own / "FORMAT", error);
+    const bool is_free =
+        fs::is_directory(rabbitmq, error) && !fs::exists(rabbitmq / "mnesia", error);
+    return has_data || is_free ? rabbitmq : own;
 }
 
 ConfigSources process_sources(const std::optional<fs::path>& file) {

@@ -5,6 +5,9 @@
 
 #include <boost/json/parse.hpp>
 #include <gtest/gtest.h>
+#include <unistd.h>
+
+#include <array>
 
 namespace lvt::broker {
 namespace {
@@ -45,6 +48,26 @@ TEST_F(SpdlogSinkTest, LeavesOutWhatIsBelowItsLevel) {
 TEST_F(SpdlogSinkTest, EscapesLineBreaks) {
     open(LogLevel::info)->write(LogLevel::info, "one\nline");
     EXPECT_TRUE(text().ends_with("[info] one\\nline\n")) << text();
+}
+
+TEST(ConsoleLog, DropsLinesWhileNobodyReadsItsPipe) {
+    std::array<int, 2> ends{};
+    ASSERT_EQ(::pipe(ends.data()), 0);
+    const int console = ::dup(STDERR_FILENO);
+    ::dup2(ends[1], STDERR_FILENO);
+    LogConfig config;
+    config.console = true;
+    config.console_level = LogLevel::info;
+    const auto sink = SpdlogSink::open(config).value();
+    for (int i = 0; i < 5000; ++i) sink->write(LogLevel::info, std::string(500, 'x'));
+    std::string text(std::size_t{1} << 21, ' ');
+    EXPECT_GT(::read(ends[0], text.data(), text.size()), 0);
+    sink->write(LogLevel::info, "again");
+    text.resize(static_cast<std::size_t>(::read(ends[0], text.data(), text.size())));
+    ::dup2(console, STDERR_FILENO);
+    for (const int descriptor : {console, ends[0], ends[1]}) ::close(descriptor);
+    EXPECT_NE(text.find(" lines are missing here\n"), std::string::npos) << text;
+    EXPECT_TRUE(text.ends_with("again\n")) << text;
 }
 
 TEST_F(SpdlogSinkTest, LevelNoneOpensNothing) {
