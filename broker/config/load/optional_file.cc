@@ -51,6 +51,8 @@ bool has_further_ldap_rule(std::string_view text, const LoginConfig& logins) {
     const auto lacks = [&logins](const std::string& key) {
         return !logins.settings.contains("auth_ldap." + key);
     };
+    // The mistake in the file may be the name of its query.
+    if (has("_access_query") && logins.ldap_grants_everything()) return true;
     for (const std::string kind : {"vhost", "resource", "topic"})
         if (has(kind + "_access_query") && lacks("queries." + kind + "_access") &&
             logins.ldap_authorizes())

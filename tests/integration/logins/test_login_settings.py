@@ -71,7 +71,8 @@ class Settings(LoginCase):
         self.is_disabled("advanced.config is left out: it has another owner")
 
     def test_a_broken_advanced_config_lets_the_broker_start_and_nobody_in(self):
-        for terms in (RULE[:-1], RULE.replace("in_group", "in_grop")):
+        for terms in (RULE[:-1], RULE.replace("in_group", "in_grop"),
+                      RULE.replace("vhost_", "vhots_")[:-1]):
             self.write(terms=terms)
             self.is_disabled("advanced.config is left out")
 
