@@ -230,7 +230,12 @@ TEST_P(RemoteLoss, MovedMessagesComeBackIfTheNodeOfTheirTargetIsForgotten) {
     EXPECT_EQ(cluster.node(0).queue("q").messages_ready, 3u);
 }
 
-TEST_P(RemoteLoss, ExpiredMessagesStayInTheirQueueWhileTheirTargetIsDown) {
+/// This much data would take minutes in the modes that cut links.
+using LargeRemoteLoss = RemoteQueueTest;
+
+INSTANTIATE_TEST_SUITE_P(Modes, LargeRemoteLoss, testing::Values(RemoteMode{0, 1}), name_of_mode);
+
+TEST_P(LargeRemoteLoss, ExpiredMessagesStayInTheirQueueWhileTheirTargetIsDown) {
     SimClient& home = cluster.client(0);
     cluster.client(1).declare_queue(1, "dead");
     amqp::Table arguments;
