@@ -43,6 +43,7 @@ leveret_library(leveret_rocks_store
         rocks_store.cc
         store_checker.cc
         store_context.cc
+        store_copier.cc
         store_copy.cc
         store_reader.cc
         table_check.cc

@@ -15,7 +15,6 @@
 #include <rocksdb/filter_policy.h>
 #include <rocksdb/listener.h>
 #include <rocksdb/table.h>
-#include <rocksdb/utilities/checkpoint.h>
 #include <rocksdb/version.h>
 #include <rocksdb/write_buffer_manager.h>
 #if ROCKSDB_MAJOR >= 8
@@ -255,7 +254,7 @@ public:
     Result<bool> sweep(bool is_thorough) override;
     std::vector<Path> tables() override;
     Result<void> repair() override;
-    Result<void> link_to(const Path& dir) override;
+    Result<void> with_files(const std::function<Result<void>(const Files&)>& use) override;
     void stop_background() override {
         stopping_ = true;
         rocksdb::CancelAllBackgroundWork(db_.get(), false);
@@ -441,11 +440,25 @@ Result<void> ChunkDbOfRocks::repair_all() {
     return {};
 }
 
-Result<void> ChunkDbOfRocks::link_to(const Path& dir) {
-    rocksdb::Checkpoint* made = nullptr;
-    LVT_TRY(answer(rocksdb::Checkpoint::Create(db_.get(), &made)));
-    const std::unique_ptr<rocksdb::Checkpoint> checkpoint(made);
-    return answer(checkpoint->CreateCheckpoint(dir.string()));
+Result<void> ChunkDbOfRocks::with_files(const std::function<Result<void>(const Files&)>& use) {
+    LVT_TRY(answer(db_->DisableFileDeletions()));
+    // RocksDB 9 lacks the parameter `force`.
+    const auto enable_deletions = [](auto* db) {
+        if constexpr (requires { db->EnableFileDeletions(false); })
+            (void)db->EnableFileDeletions(false);
+        else
+            (void)db->EnableFileDeletions();
+    };
+    const std::shared_ptr<rocksdb::DB> keeps_files(db_.get(), enable_deletions);
+    Files files;
+    std::vector<std::string> paths;
+    LVT_TRY(answer(db_->GetLiveFiles(paths, &files.manifest_bytes, /*flush_memtable=*/false)));
+    for (const std::string& path : paths) {
+        const std::string name = Path(path).filename();
+        if (name.ends_with(".sst")) files.tables.push_back(name);
+        if (name.starts_with("MANIFEST-")) files.manifest = name;
+    }
+    return use(files);
 }
 
 Result<void> ChunkDbOfRocks::write(const Batch& batch) {

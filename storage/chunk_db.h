@@ -85,6 +85,14 @@ public:
         virtual Result<void> status() const = 0;
     };
 
+    /// These are names in the database's directory.
+    struct Files {
+        std::vector<std::string> tables;
+        std::string manifest;
+        /// The manifest keeps growing, and only this much of it describes `tables`.
+        std::uint64_t manifest_bytes = 0;
+    };
+
     /// Whether there is one to open.
     static Result<bool> exists(Fs& fs, const Path& dir);
     /// Opens it, or makes an empty one.
@@ -113,8 +121,9 @@ public:
     virtual Result<bool> sweep(bool is_thorough) = 0;
     /// As Options::compacts_itself, from now on. Any thread; costs something only where it is a change.
     virtual void let_compact_itself(bool allowed) = 0;
-    /// Makes a directory on the same file system with links to all of its tables, as they are together. It can be opened, and copied.
-    virtual Result<void> link_to(const Path& dir) = 0;
+    /// Calls `use` with the files that hold all that is flushed, and deletes none until it returns.
+    /// It writes nothing, and does not wait for a flush.
+    virtual Result<void> with_files(const std::function<Result<void>(const Files&)>& use) = 0;
     /// Returns the files of all tables.
     virtual std::vector<Path> tables() = 0;
     /// Drops the damaged blocks of messages and bodies, and keeps the rest. It may take long.

@@ -1,7 +1,6 @@
 #include "storage/retirer.h"
 
 #include "protocol/base/assert.h"
-#include "storage/store_copy.h"
 
 #include <algorithm>
 
@@ -12,15 +11,9 @@ void Retirer::start() {
     thread_.start("store retirer", store_, [this] { return run(); });
 }
 
-void Retirer::join() {
-    thread_.join();
-    if (copy_) copy_->request.done(Error{ErrorKind::io, "the broker stops"});
-    copy_.reset();
-}
-
 void Retirer::on_durable() {
     const Lock lock(thread_.mutex);
-    if (can_retire() || next_target() || copy_) thread_.wake.notify_one();
+    if (can_retire() || next_target()) thread_.wake.notify_one();
 }
 
 void Retirer::provide_snapshot(StateSnapshot snapshot) {
@@ -59,18 +52,13 @@ Result<void> Retirer::run() {
         ballast_.fill();
         Lock lock(thread_.mutex);
         const auto awaited = [this] {
-            return store_.is_stopping() || ballast_grows_ || can_retire() || next_target() ||
-                   copy_is_due();
+            return store_.is_stopping() || ballast_grows_ || can_retire() || next_target();
         };
         thread_.wake.wait(lock, [&] { return awaited() || ballast_.is_used(); });
         if (ballast_.is_used() && !thread_.wake.wait_for(lock, kFullDiskInterval, awaited))
             continue;
         if (store_.is_stopping()) return {};
         if (std::exchange(ballast_grows_, false)) continue;
-        if (copy_is_due()) {
-            copy(lock);
-            continue;
-        }
         if (!can_retire()) {
             const Lsn target = *next_target();
             // A segment may have been sealed after all of it was retired.
@@ -92,8 +80,9 @@ Result<void> Retirer::run() {
         lock.unlock();
         Result<void> retired = cold_.retire(applied_, target, snapshot);
         lock.lock();
-        if (store_.is_stopping()) return {};
         if (retired.has_error()) return retired;
+        thread_.wake.wait(lock, [this] { return store_.is_stopping() || !is_journal_held_; });
+        if (store_.is_stopping()) return {};
         applied_ = target;
         wanted_.reset();
         const bool frees_space = space_snapshot_ == SpaceSnapshot::requested;
@@ -105,62 +94,14 @@ Result<void> Retirer::run() {
     }
 }
 
-bool Retirer::copy_is_due() const { return copy_ && copy_->upto <= journal_.durable(); }
-
-void Retirer::copy_to(CopyRequest request, Lsn upto) {
-    const char* refusal = nullptr;
-    {
-        const Lock lock(thread_.mutex);
-        if (store_.phase() >= StoreContext::Phase::closing) {
-            refusal = "the broker stops";
-        } else if (copy_) {
-            refusal = "another copy is being made";
-        } else {
-            copy_ = Copy{std::move(request), upto, {}};
-            return thread_.wake.notify_one();
-        }
-    }
-    request.done(Error{ErrorKind::invalid, refusal});
-}
-
-void Retirer::end_copy(std::optional<Lsn> whole_up_to) {
+Lsn Retirer::hold_journal() {
     const Lock lock(thread_.mutex);
-    if (!copy_) return;
-    const Error cancelled{ErrorKind::invalid, "the copy was cancelled"};
-    copy_->whole_up_to = whole_up_to ? Result<Lsn>(*whole_up_to) : Result<Lsn>(cancelled);
-    thread_.wake.notify_one();
+    is_journal_held_ = true;
+    return applied_;
 }
 
-void Retirer::copy(Lock& lock) {
-    const Path target = copy_->request.target;
-    lock.unlock();
-    Result<void> made;
-    try {
-        StoreCopy copy(
-            store_.fs, {store_.options.dir, target}, [this] { return store_.is_stopping(); });
-        made = [&]() -> Result<void> {
-            LVT_TRY(copy.begin());
-            if (ChunkDb* const db = cold_.db()) LVT_TRY(copy.add_chunks(*db));
-            const Result<Lsn> whole_up_to = await_end_of_copy();
-            if (whole_up_to.has_error()) return whole_up_to.error();
-            LVT_TRY(copy.add_commits(journal_.log(), {applied_, *whole_up_to, journal_.durable()}));
-            return copy.finish();
-        }();
-    } catch (const std::exception& exception) {
-        made = Error{ErrorKind::io, exception.what()};
-    }
-    lock.lock();
-    const Copy over = std::move(*copy_);
-    copy_.reset();
-    lock.unlock();
-    over.request.done(std::move(made));
-}
-
-Result<Lsn> Retirer::await_end_of_copy() {
-    copy_->request.on_tables_copied();
-    Lock lock(thread_.mutex);
-    thread_.wake.wait(lock, [this] { return store_.is_stopping() || copy_->whole_up_to; });
-    return copy_->whole_up_to.value_or(Error{ErrorKind::io, "the broker stops"});
+void Retirer::release_journal() {
+    thread_.tell([this] { is_journal_held_ = false; });
 }
 
 }  // namespace lvt::storage

@@ -1,5 +1,5 @@
 // The Retirer moves old commits from the journal to the ColdStore, on its own thread. That thread
-// also fills the ballast, and makes copies, during which nothing may be retired.
+// also fills the ballast.
 #pragma once
 
 #include "storage/cold_store.h"
@@ -23,7 +23,7 @@ public:
 
     /// It must be called before the journal starts.
     void start();
-    void join();
+    void join() { thread_.join(); }
 
     void on_durable();
     void provide_snapshot(StateSnapshot snapshot);
@@ -37,27 +37,17 @@ public:
     void on_ballast_used() {
         thread_.tell([] {});
     }
-    /// The copy begins when `upto` is durable.
-    void copy_to(CopyRequest request, Lsn upto);
-    void end_copy(std::optional<Lsn> whole_up_to);
+    /// Returns the last retired commit. The journal keeps all later ones until release_journal().
+    Lsn hold_journal();
+    void release_journal();
 
 private:
     using Lock = StoreThread::Lock;
     enum class SpaceSnapshot : std::uint8_t { none, needed, requested };
-    struct Copy {
-        CopyRequest request;
-        Lsn upto;
-        /// This is set by end_copy().
-        std::optional<Result<Lsn>> whole_up_to;
-    };
 
     Result<void> run();
     std::optional<Lsn> next_target() const;
     bool can_retire() const;
-    bool copy_is_due() const;
-    void copy(Lock& lock);
-    /// Returns the argument of end_copy().
-    Result<Lsn> await_end_of_copy();
 
     StoreContext& store_;
     Ballast& ballast_;
@@ -74,7 +64,7 @@ private:
     Lsn early_;
     std::optional<Lsn> wanted_;
     std::optional<StateSnapshot> provided_;
-    std::optional<Copy> copy_;
+    bool is_journal_held_ = false;
 };
 
 }  // namespace lvt::storage

@@ -184,6 +184,7 @@ Result<void> RocksStore::close() {
     if (ChunkDb* const db = cold_.db()) db->stop_background();
     scratch_.stop();
     checker_.stop();
+    copier_.join();
     retirer_.join();
     reader_.join();
     reclaimer_.join();

@@ -16,6 +16,7 @@
 #include "storage/retirer.h"
 #include "storage/scratch.h"
 #include "storage/store_checker.h"
+#include "storage/store_copier.h"
 #include "storage/store_reader.h"
 
 namespace lvt::storage {
@@ -30,8 +31,8 @@ public:
 
     Result<Lsn> recover(RecoveryVisitor& visitor) override;
     Result<void> start(StoreEvents events) override;
-    void copy_to(CopyRequest request) override { retirer_.copy_to(std::move(request), appended()); }
-    void end_copy(std::optional<Lsn> whole_up_to) override { retirer_.end_copy(whole_up_to); }
+    void copy_to(CopyRequest request) override { copier_.copy_to(std::move(request), appended()); }
+    void end_copy(std::optional<Lsn> whole_up_to) override { copier_.end_copy(whole_up_to); }
     void append(Lsn lsn, Draft record) override;
     void read(const ColdRead& read) override { reader_.read(read); }
     void follow_journal() override { reader_.follow_journal(); }
@@ -80,6 +81,7 @@ private:
     ColdStore cold_;
     Retirer retirer_{
         store_, ballast_, journal_, cold_, std::bind_front(&RocksStore::on_retired, this)};
+    StoreCopier copier_{store_, room_, journal_, cold_, retirer_};
     StoreReader reader_{
         store_, journal_, cold_, [this] { retirer_.retire_up_to(journal_.durable()); }};
     Reclaimer reclaimer_{store_, journal_, cold_};

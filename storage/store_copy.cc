@@ -11,8 +11,6 @@
 namespace lvt::storage {
 namespace {
 
-/// While tables are copied, this directory in the store has links that keep them from compactions.
-constexpr const char* kLinks = "copying";
 /// This file marks the target as a copy, and holds its last commit.
 constexpr const char* kMark = "copied";
 /// This is the second line of that file after a salvage. Earlier versions read only the first.
@@ -26,16 +24,13 @@ constexpr std::uint64_t kSegmentBytes = 64ull << 20;
 }  // namespace
 
 StoreCopy::~StoreCopy() {
-    clean(places_.data_dir);
     if (!begun_ || finished_) return;
     (void)OwnedEntries(places_.target).remove({EntryRole::data});
 }
 
 void StoreCopy::clean(const Path& data_dir) {
-    const OwnedEntries entries(data_dir);
-    (void)entries.remove(kLinks);
-    // RocksDB makes the links in this directory, and renames it at the end.
-    (void)entries.remove(std::string(kLinks) + ".tmp");
+    for (const char* const name : {"copying", "copying.tmp"})
+        (void)OwnedEntries(data_dir).remove(name);
 }
 
 Result<void> StoreCopy::check_cancelled() const {
@@ -59,21 +54,21 @@ Result<void> StoreCopy::begin() {
 }
 
 Result<void> StoreCopy::add_chunks(ChunkDb& db) {
-    const Path links = places_.data_dir / kLinks;
-    clean(places_.data_dir);
-    LVT_TRY(db.link_to(links));
+    const Path source = places_.data_dir / "store";
     const Path target = places_.target / "store";
     LVT_TRY(fs_.make_directory(target));
-    const Result<std::vector<std::string>> names = fs_.list(links);
-    if (names.has_error()) return names.error();
-    for (const std::string& name : *names) {
-        LVT_TRY(copy_file(links / name, target / name));
-        if (name.ends_with(".sst")) LVT_TRY(check_table(target / name));
-    }
+    LVT_TRY(db.with_files([&](const ChunkDb::Files& files) -> Result<void> {
+        for (const std::string& name : files.tables) {
+            LVT_TRY(copy_file(source / name, target / name));
+            LVT_TRY(check_table(target / name));
+        }
+        LVT_TRY(copy_file(source / files.manifest, target / files.manifest, files.manifest_bytes));
+        return store_file(fs_, target / "CURRENT", files.manifest + "\n");
+    }));
     return fs_.sync_directory(target);
 }
 
-Result<void> StoreCopy::copy_file(const Path& from, const Path& to) {
+Result<void> StoreCopy::copy_file(const Path& from, const Path& to, std::uint64_t bytes_max) {
     Result<std::unique_ptr<File>> source = fs_.open(from, OpenMode::read);
     if (source.has_error()) return std::move(source).error();
     Result<std::unique_ptr<File>> copy = fs_.open(to, OpenMode::create);
@@ -81,7 +76,8 @@ Result<void> StoreCopy::copy_file(const Path& from, const Path& to) {
     Bytes step(kCopyStepBytes, '\0');
     for (std::uint64_t at = 0;;) {
         LVT_TRY(check_cancelled());
-        const Result<std::size_t> got = (*source)->read(at, step.data(), step.size());
+        const std::size_t wanted = std::min<std::uint64_t>(step.size(), bytes_max - at);
+        const Result<std::size_t> got = (*source)->read(at, step.data(), wanted);
         if (got.has_error()) return got.error();
         if (*got == 0) return (*copy)->sync();
         LVT_TRY((*copy)->write(at, ByteView(step).substr(0, *got)));

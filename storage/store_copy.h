@@ -9,8 +9,7 @@
 
 namespace lvt::storage {
 
-/// Only one thread may use it. Nothing may be retired during its lifetime, so that the copy is
-/// consistent.
+/// Only one thread may use it. The journal must keep its commits during its lifetime.
 class StoreCopy {
 public:
     struct Places {
@@ -48,11 +47,11 @@ public:
     static Result<bool> awaits_salvage(Fs& fs, const Path& data_dir);
     /// Marks the directory as a copy of the commits up to `last`, whose group entries are not needed.
     static Result<void> mark_salvaged(Fs& fs, const Path& data_dir, Lsn last);
-    /// Removes what a process that was killed during a copy has left in the store's directory.
+    /// Removes the hard links that an interrupted copy of version 0.4.0 or earlier has left.
     static void clean(const Path& data_dir);
 
 private:
-    Result<void> copy_file(const Path& from, const Path& to);
+    Result<void> copy_file(const Path& from, const Path& to, std::uint64_t bytes_max = UINT64_MAX);
     Result<void> check_cancelled() const;
 
     Fs& fs_;

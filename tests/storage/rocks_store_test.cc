@@ -8,6 +8,7 @@
 #include <gtest/gtest.h>
 
 #include <filesystem>
+#include <future>
 
 namespace lvt::storage {
 namespace {
@@ -153,6 +154,33 @@ TEST_F(RocksStoreTest, RetiresByItselfAboveItsBudget) {
     life.check();
     ASSERT_TRUE(life.open());
     life.check();
+}
+
+TEST_F(RocksStoreTest, ACopyIsWholeAlthoughARetirementRunsMeanwhile) {
+    const Path top = std::exchange(options_.dir, options_.dir / "original");
+    RocksLife life(fs_, options_, 3, {});
+    ASSERT_TRUE(life.open());
+    for (int round = 0; round < 5; ++round) {
+        for (int i = 0; i < 40; ++i) life.commit();
+        ASSERT_TRUE(life.retire_early());
+        std::atomic<bool> has_tables = false;
+        std::promise<Result<void>> made;
+        life.store().copy_to(
+            {top / "copy", [&] { has_tables = true; }, [&](auto done) { made.set_value(done); }});
+        for (int i = 0; i < 100 || !has_tables; ++i) {
+            life.commit();
+            if (i >= 20 * round) life.store().retire_early();
+            ASSERT_TRUE(life.wait_durable());
+        }
+        life.store().end_copy(life.durable);
+        ASSERT_TRUE(made.get_future().get().has_value());
+        life.close();
+        std::filesystem::remove_all(options_.dir);
+        std::filesystem::rename(top / "copy", options_.dir);
+        ASSERT_TRUE(life.open());
+        life.check();
+    }
+    options_.dir = top;
 }
 
 TEST_F(RocksStoreTest, ReadsAreBoundedAndComplete) {

@@ -1,12 +1,13 @@
 """A data volume on which nothing is free: a tmpfs, which only root may mount
 (skipped aloud for others)."""
 
+import subprocess
 import threading
 import unittest
 
 import raw_amqp
 import small_volume
-from leveret_broker import BrokerCase, needs_own_broker
+from leveret_broker import LEVERET, Broker, BrokerCase, needs_own_broker
 
 SIZE_MB = 160
 
@@ -66,6 +67,34 @@ class FullDisk(BrokerCase):
         self.volume.free()
         publisher.join()
         self.assertEqual(total - 800, self.take(100))
+
+    def keep_full(self):
+        """Takes all space that the broker frees, as a neighbour's growing log would."""
+        ended = threading.Event()
+
+        def fill():
+            while not ended.wait(0.005):
+                self.volume.fill()
+
+        neighbour = threading.Thread(target=fill)
+        neighbour.start()
+        self.addCleanup(neighbour.join)
+        self.addCleanup(ended.set)
+
+    def test_a_backup_is_whole_while_a_neighbour_keeps_the_volume_full(self):
+        self.publish(3_000)
+        self.keep_full()
+        self.broker.await_log("disk alarm set")
+        self.assertEqual(2_900, self.take(100))
+        self.broker.await_log("No space left on device")
+        backup = self.directory / "backup"
+        subprocess.run([LEVERET, "ctl", "--data-dir", self.volume.directory, "backup", backup],
+                       check=True, timeout=120)
+        restored = Broker(backup)
+        restored.start()
+        self.addCleanup(restored.kill)
+        self.broker = restored
+        self.assertEqual(0, self.take(2_900))
 
 
 if __name__ == "__main__":
