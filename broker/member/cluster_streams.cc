@@ -137,12 +137,14 @@ void ClusterServer::Node::ask(
     gathering->awaited = running.size();
     if (running.empty()) return gathering->done(std::move(gathering->answers));
     for (const cluster::Peer& peer : running) {
-        inquiries_->ask(now_ms(), peer, kind, text, [gathering, id = peer.id](auto answer) {
+        const auto gather = [gathering, id = peer.id](auto answer) {
             const auto member = std::ranges::find(gathering->answers, id, &MemberAnswer::id);
             if (answer && answer->status == cluster::AnswerStatus::told)
                 member->answer = std::move(answer);
             if (--gathering->awaited == 0) gathering->done(std::move(gathering->answers));
-        });
+        };
+        // A request that is forwarded to one node takes as long as it would there.
+        inquiries_->ask(now_ms(), peer, kind, text, gather, only.has_value());
     }
     // Who is silent is noticed in time.
     serve();

@@ -1,5 +1,7 @@
 #include "broker/net/peer/peer_inquiries.h"
 
+#include <algorithm>
+#include <set>
 #include <utility>
 
 namespace lvt::broker {
@@ -8,6 +10,9 @@ using cluster::Answer;
 using cluster::FrameType;
 using cluster::NodeId;
 using cluster::Question;
+
+/// A probe is sent after this part of kPatienceMs, and must be answered within the rest.
+constexpr std::uint64_t kInquiryProbeDelayMs = 1000;
 
 PeerInquiries::PeerInquiries(PeerTransport& transport, OnQuestion on_question, LogSink& log)
     : transport_(transport), on_question_(std::move(on_question)), log_(log) {}
@@ -27,13 +32,19 @@ PeerInquiries::Line& PeerInquiries::line_to(const cluster::Peer& peer) {
 }
 
 void PeerInquiries::ask(
-    std::uint64_t now_ms, const cluster::Peer& to, std::uint8_t kind, ByteView text, Done done) {
+    std::uint64_t now_ms, const cluster::Peer& to, std::uint8_t kind, ByteView text, Done done,
+    bool may_take_long) {
     if (asked_of_[to.id] >= kAskedMax || text.size() > cluster::kQuestionBytesMax)
         return done(std::nullopt);
-    Line& line = line_to(to);
+    Asked asked{to.id, now_ms + (may_take_long ? kLongTimeoutMs : kPatienceMs), std::move(done)};
+    if (may_take_long) asked.probe_ms = now_ms + kInquiryProbeDelayMs;
+    send(line_to(to), kind, text, std::move(asked));
+}
+
+void PeerInquiries::send(Line& line, std::uint8_t kind, ByteView text, Asked asked) {
     const std::uint64_t number = ++last_number_;
-    asked_[number] = {to.id, now_ms + kPatienceMs, std::move(done)};
-    ++asked_of_[to.id];
+    asked_[number] = std::move(asked);
+    ++asked_of_[line.peer.id];
     Bytes question = encode(Question{number, kind, Bytes(text)});
     if (line.open)
         transport_.write(line.link, FrameType::question, question, {});
@@ -42,13 +53,28 @@ void PeerInquiries::ask(
 }
 
 std::uint64_t PeerInquiries::deadline_ms() const {
-    return asked_.empty() ? ~std::uint64_t{0} : asked_.begin()->second.due_ms;
+    std::uint64_t first = ~std::uint64_t{0};
+    for (const auto& [number, one] : asked_) first = std::min({first, one.due_ms, one.probe_ms});
+    return first;
 }
 
 void PeerInquiries::look(std::uint64_t now_ms) {
+    std::set<NodeId> silent;
+    std::set<NodeId> probed;
+    for (auto& [number, one] : asked_) {
+        if (one.due_ms <= now_ms) {
+            silent.insert(one.node);
+        } else if (one.probe_ms <= now_ms) {
+            probed.insert(one.node);
+            one.probe_ms = now_ms + kPatienceMs;
+        }
+    }
+    const std::uint64_t probe_due_ms = now_ms + kPatienceMs - kInquiryProbeDelayMs;
+    for (const NodeId node : probed)
+        if (const auto line = lines_.find(node); line != lines_.end())
+            send(line->second, kProbeKind, {}, {node, probe_due_ms, {}});
     // With its link goes whatever else it was asked: it would be no quicker.
-    while (!asked_.empty() && asked_.begin()->second.due_ms <= now_ms) {
-        const NodeId node = asked_.begin()->second.node;
+    for (const NodeId node : silent) {
         const auto line = lines_.find(node);
         if (line != lines_.end())
             log_.log(LogLevel::warning, "cluster: {} does not answer", line->second.peer.name);
@@ -69,7 +95,7 @@ void PeerInquiries::hang_up(NodeId node) {
             ++at;
             continue;
         }
-        unanswered.push_back(std::move(at->second.done));
+        if (at->second.done) unanswered.push_back(std::move(at->second.done));
         at = asked_.erase(at);
     }
     asked_of_.erase(node);
@@ -116,7 +142,7 @@ void PeerInquiries::on_answer(std::uint64_t link, ByteView payload) {
     }
     const auto found = asked_.find(answer->number);
     if (found == asked_.end() || found->second.node != node) return;
-    if (answer->status != cluster::AnswerStatus::told)
+    if (found->second.done && answer->status != cluster::AnswerStatus::told)
         log_.log(
             LogLevel::warning,
             "cluster: {} cannot answer: {}",
@@ -125,7 +151,7 @@ void PeerInquiries::on_answer(std::uint64_t link, ByteView payload) {
     const Done done = std::move(found->second.done);
     asked_.erase(found);
     if (--asked_of_[node] == 0) asked_of_.erase(node);
-    done(std::move(*answer));
+    if (done) done(std::move(*answer));
 }
 
 }  // namespace lvt::broker

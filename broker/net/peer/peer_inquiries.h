@@ -19,6 +19,10 @@ class PeerInquiries {
 public:
     /// Who has not answered by then is taken for silent.
     static constexpr std::uint64_t kPatienceMs = 5000;
+    /// A request that may take long, such as a move, gets this time while its node answers probes.
+    static constexpr std::uint64_t kLongTimeoutMs = 3'600'000;
+    /// No node knows this kind of question, so every version rejects it at once.
+    static constexpr std::uint8_t kProbeKind = 0;
     /// Questions to one node that wait for their answer; it is asked no more meanwhile.
     static constexpr std::size_t kAskedMax = 64;
 
@@ -33,7 +37,8 @@ public:
 
     /// `done` is called once, maybe at once.
     void ask(
-        std::uint64_t now_ms, const cluster::Peer& to, std::uint8_t kind, ByteView text, Done done);
+        std::uint64_t now_ms, const cluster::Peer& to, std::uint8_t kind, ByteView text, Done done,
+        bool may_take_long = false);
     /// Gives up on who is silent.
     void look(std::uint64_t now_ms);
     /// Waits for nobody any more.
@@ -59,10 +64,14 @@ private:
     struct Asked {
         cluster::NodeId node;
         std::uint64_t due_ms = 0;
+        /// A probe has none.
         Done done;
+        /// The node is probed at this time, unless it has answered by then.
+        std::uint64_t probe_ms = ~std::uint64_t{0};
     };
 
     Line& line_to(const cluster::Peer& peer);
+    void send(Line& line, std::uint8_t kind, ByteView text, Asked asked);
     /// Nobody answers there any more.
     void hang_up(cluster::NodeId node);
 
@@ -72,7 +81,7 @@ private:
     std::uint64_t last_number_ = 0;
     std::map<cluster::NodeId, Line> lines_;
     std::map<std::uint64_t, cluster::NodeId> by_link_;
-    /// By number, so the first is due first.
+    /// The key is the question's number.
     std::map<std::uint64_t, Asked> asked_;
     std::map<cluster::NodeId, std::size_t> asked_of_;
 };

@@ -144,6 +144,31 @@ TEST_F(PeerInquiriesTest, WhoIsSilentIsWaitedForAndThenNotAnyMore) {
     EXPECT_EQ(answers[1]->text, "to again");
 }
 
+TEST_F(PeerInquiriesTest, ALongRequestLastsAsLongAsItsNodeAnswersProbes) {
+    b.answers = false;
+    const auto keep = [this](std::optional<Answer> answer) {
+        answers.push_back(std::move(answer));
+    };
+    a.inquiries.ask(0, b.self, 1, "long", keep, true);
+    a.inquiries.look(1000);
+    EXPECT_EQ(a.inquiries.deadline_ms(), PeerInquiries::kPatienceMs);
+    run_through(
+        {b_was_asked(2),
+         once([this] {
+             b.unanswered[1]({0, AnswerStatus::not_understood, 0, {}});
+         }),
+         [this] { return a.inquiries.deadline_ms() > PeerInquiries::kPatienceMs; },
+         once([this] { a.inquiries.look(60'000); }),
+         b_was_asked(3),
+         once([this] {
+             EXPECT_TRUE(answers.empty());
+             a.inquiries.look(60'000 + PeerInquiries::kPatienceMs);
+         }),
+         answered(1)});
+    EXPECT_EQ(b.asked[1].kind, PeerInquiries::kProbeKind);
+    EXPECT_FALSE(answers[0]);
+}
+
 TEST_F(PeerInquiriesTest, OneThatHasBegunAnewIsDialledAnew) {
     b.answers = false;
     ask(b.self, "old");
