@@ -77,6 +77,7 @@ leveret_test(core_simulation_test
         commit/restart_test.cc
         commit/rocks_restart_test.cc
         failover/differential_test.cc
+        failover/job_chain_test.cc
         failover/shard_simulation_test.cc
         methods/random_methods_test.cc
         replication/backup_simulation_test.cc
@@ -87,6 +88,7 @@ leveret_test(core_simulation_test
         BackupSimulation.EveryBackupHasAllConfirmedMessages
         CrashSimulation.LosesNothingConfirmed
         Differential.AClusterWithFailoversAnswersLikeASingleNode
+        JobChainSimulation.NoChangeOfLeaderEndsAChain
         RestartSimulation.AQueueHoldsWhatItHeld
         RocksRestart.TheStoreAndTheJournalHaveAllThatLives
         ShardSimulation.KeepsItsPromises)
