@@ -115,6 +115,7 @@ leveret_library(leveret_core CORE_HEADERS
         admin/queue_jobs.cc
         admin/queue_operations.cc
         admin/queue_reset.cc
+        admin/queue_scan.cc
         admin/stats_reading.cc
         admin/stats_sampler.cc
         admin/stream_peek_job.cc

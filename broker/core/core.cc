@@ -333,6 +333,7 @@ std::optional<Milliseconds> CoreState::next_deadline() const {
     consider(logins_.next_deadline());
     if (core_.clustered()) {
         consider(changes_.next_deadline());
+        consider(operations_.next_deadline());
         consider(confirms_.next_deadline());
         consider(silent_nodes_.next_deadline());
         consider(replication_.next_deadline());

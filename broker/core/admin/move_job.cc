@@ -16,10 +16,17 @@ using storage::Seq;
 namespace {
 
 constexpr const char* kGone = "some are not in the queue any more";
+constexpr std::uint64_t kMovingBytesMax = 2 * 1024 * 1024;
 
 bool is_cold(const Queue& queue, Seq seq) {
     const ColdRange& cold = queue.order.cold();
-    return cold.from <= seq && seq < cold.to && !queue.is_settled(seq);
+    return cold.from <= seq && seq < cold.to && !queue.is_settled(seq) &&
+           !queue.order.is_taken_ahead(seq);
+}
+
+const QueuedMessage* find_resident(const Queue& queue, Seq seq) {
+    const QueuedMessage* const entry = queue.order.find_from(seq);
+    return entry && entry->seq == seq ? entry : nullptr;
 }
 
 }  // namespace
@@ -33,7 +40,8 @@ MoveJob::MoveJob(
       letters_(letters),
       refusing_(refusing),
       request_(std::move(request)),
-      end_(queue.order.next_seq()) {
+      end_(queue.order.next_seq()),
+      scan_(paging, 0) {
     std::vector<Seq>& positions = request_.positions;
     std::sort(positions.begin(), positions.end());
     positions.erase(std::unique(positions.begin(), positions.end()), positions.end());
@@ -41,31 +49,75 @@ MoveJob::MoveJob(
 
 bool MoveJob::step(Queue& queue) {
     work_.begin_turn();
-    return request_.positions.empty() ? step_in_order(queue) : step_by_position(queue);
+    for (; progress_->returned > 0; --progress_->returned, --moved_) {
+        const QueueEntry* const target = core_.topology.find_entry(*progress_->rejecting.begin());
+        leave(target ? fmt::format("queue '{}' is full", target->name) : "a target was deleted");
+    }
+    if (is_stalled()) {
+        // The messages in transit count as moved, because they arrive when their target is back.
+        if (has_examined_all_) return true;
+        leave("the node of a target does not reply");
+        leave_rest(queue);
+        return true;
+    }
+    if (!has_examined_all_)
+        has_examined_all_ =
+            request_.positions.empty() ? step_in_order(queue) : step_by_position(queue);
+    return has_examined_all_ && progress_->bytes_in_transit == 0 && progress_->returned == 0;
+}
+
+bool MoveJob::is_waiting() const {
+    if (is_stalled()) return false;
+    if (has_examined_all_) return progress_->bytes_in_transit > 0;
+    // Throttled publishers resume at the same backlog, so neither side starves the other.
+    return progress_->bytes_in_transit >= kMovingBytesMax || paging_.holds_up() ||
+           core_.commits.unsynced_bytes() > core_.options.unsynced_bytes_max / 2;
+}
+
+std::optional<Milliseconds> MoveJob::deadline() const {
+    if (progress_->bytes_in_transit == 0) return std::nullopt;
+    return progress_->changed_at + kLeaderTimeout;
+}
+
+bool MoveJob::is_stalled() const {
+    return deadline().value_or(Milliseconds::max()) <= core_.now.monotonic;
+}
+
+/// A target's check for space may run the source, which may then begin a read of its own.
+bool MoveJob::must_pause(const Queue& queue) const {
+    return work_.is_over() || is_waiting() || queue.reading || queue.loading;
+}
+
+void MoveJob::leave_rest(const Queue& queue) {
+    left_ = request_.positions.empty() ? std::min(request_.count - moved_, queue.order.ready())
+                                       : request_.positions.size() - moved_;
 }
 
 bool MoveJob::step_in_order(Queue& queue) {
-    const std::optional<AbsentPart> absent = find_absent(queue.order, at_);
+    scan_.resume(queue.order);
     while (moved_ < request_.count) {
-        if (work_.is_over()) return false;
-        const QueuedMessage* const next = queue.order.find_from(at_);
-        if (absent && absent->from < std::min(end_, next ? next->seq : end_))
-            return load(queue, *absent), false;
-        if (!next || next->seq >= end_) return true;
-        if (left_ > 0 && request_.to == MoveMessages::To::queue) {
-            // The remaining messages have the same target, and would be left too.
-            left_ = std::min(request_.count - moved_, queue.order.ready());
-            return true;
+        if (must_pause(queue) || progress_->returned > 0) return false;
+        const QueuedMessage* const next = scan_.next(queue.order);
+        const Seq seq = next ? std::min(next->seq, end_) : end_;
+        const AbsentPart* const unread = scan_.unread_before(seq);
+        if (!unread && seq == end_) return true;
+        // The remaining messages have the same target, and would be left too.
+        if (left_ > 0 && request_.to == MoveMessages::To::queue) return leave_rest(queue), true;
+        if (unread) {
+            // Messages that are paged in and then left would fill the memory.
+            left_ > 0 ? scan_.begin_read(queue, *unread) : load(queue, *unread);
+            return false;
         }
-        at_ = next->seq + 1;
-        move(queue, *next, [&queue, seq = next->seq] { return queue.order.take_at(seq); });
+        if (!move(queue, QueuedMessage(*next))) return false;
+        scan_.pass(seq);
+        searched_.clear();
     }
     return true;
 }
 
 void MoveJob::load(Queue& queue, const AbsentPart& part) {
     if (!part.page) return paging_.request_page_in(queue, true);
-    // Pages load only in order, and one with messages that were left may come first.
+    // Pages load only in order, and one with requeued messages may come first.
     const QueuePage* first = part.page;
     queue.order.for_each_page([&](const QueuePage& page) {
         if (page.from < first->from) first = &page;
@@ -78,22 +130,16 @@ bool MoveJob::step_by_position(Queue& queue) {
         const std::shared_ptr<const PagedPeek> peek = std::move(peek_);
         const Seq wanted = request_.positions[next_position_++];
         const auto found = std::ranges::find(peek->entries, wanted, &QueuedMessage::seq);
-        if (found == peek->entries.end() || !is_cold(queue, wanted)) {
+        if (found == peek->entries.end() || !is_cold(queue, wanted))
             leave(kGone);
-        } else {
-            move(queue, *found, [&]() -> std::optional<QueuedMessage> {
-                if (!is_cold(queue, wanted)) return std::nullopt;
-                queue.persistents.add(queue.order.take_cold(*found));
-                return *found;
-            });
-        }
+        else
+            (void)move(queue, *found);
     }
     for (; next_position_ < request_.positions.size(); ++next_position_) {
-        if (work_.is_over()) return false;
+        if (must_pause(queue)) return false;
         const Seq seq = request_.positions[next_position_];
-        const QueuedMessage* const entry = queue.order.find_from(seq);
-        if (entry && entry->seq == seq) {
-            move(queue, *entry, [&] { return queue.order.take_at(seq); });
+        if (const QueuedMessage* const entry = find_resident(queue, seq)) {
+            if (!move(queue, QueuedMessage(*entry))) return false;
             continue;
         }
         if (is_cold(queue, seq)) {
@@ -112,61 +158,66 @@ bool MoveJob::load_chosen(Queue& queue, Seq seq) {
         if (page.from <= seq && seq < page.to && !searched_.contains(page.id)) found = page;
     });
     if (!found) return false;
-    searched_.insert(found->id);
     const auto begin = request_.positions.begin() + static_cast<std::ptrdiff_t>(next_position_);
-    const auto end = std::lower_bound(begin, request_.positions.end(), found->to);
-    paging_.load_only(queue, found->id, {begin, end});
+    std::vector<Seq> chosen(begin, std::lower_bound(begin, request_.positions.end(), found->to));
+    for (const auto& [position, copy] : scan_.copies())
+        if (position < found->to && target_of(queue, *copy.message).refusal.empty())
+            chosen.push_back(position);
+    if (queue.reading || queue.loading) return true;
+    searched_.insert(found->id);
+    paging_.load_only(queue, found->id, std::move(chosen));
     return true;
 }
 
-template <class Take>
-void MoveJob::move(Queue& queue, const QueuedMessage& entry, Take&& take) {
-    // Other queues may run before the message is removed, which can invalidate `entry`.
-    const MessagePtr message = entry.message;
-    work_.add_message(message->properties().size(), message->body().size(), 1);
-    QueueEntry* to = nullptr;
+/// `entry` must be a copy, because other queues may run before the message is removed.
+bool MoveJob::move(Queue& queue, const QueuedMessage& entry) {
+    const Message& message = *entry.message;
+    work_.add_message(message.properties().size(), message.body().size(), 1);
+    Target to = target_of(queue, message);
     MessagePtr copy;
-    if (request_.to != MoveMessages::To::nowhere) {
-        to = target_of(queue, *message);
-        if (!to) return;
-        if (to->here && to->here.get() != &queue && to->here->refuses_when_full &&
-            refusing_.refuses(*to->here, *message))
-            return leave(fmt::format("queue '{}' is full", to->name));
-        copy = request_.to == MoveMessages::To::where_it_died
-                   ? as_before_death(core_.pool, *message)
-                   : moved_copy(core_.pool, *message);
+    if (to.queue) {
+        copy = request_.to == MoveMessages::To::where_it_died ? as_before_death(core_.pool, message)
+                                                              : moved_copy(core_.pool, message);
         copy.mutable_get()->set_provenance(Provenance::moved);
-        if (old_leader_may_drop(core_, *to, *copy))
-            return leave(fmt::format(
+        if (old_leader_may_drop(core_, *to.queue, *copy))
+            to.refusal = fmt::format(
                 "the leader of queue '{}' may drop some as duplicates until it runs version 0.5.0",
-                to->name));
+                to.queue->name);
     }
-    const std::optional<QueuedMessage> taken = take();
-    if (!taken) return;
+    if (!to.refusal.empty()) return leave(std::move(to.refusal)), true;
+    if (!find_resident(queue, entry.seq) && !is_cold(queue, entry.seq))
+        return !load_chosen(queue, entry.seq);
+    Recount recount;
+    const QueuedMessage taken = *queue.order.take_ahead(entry, recount);
+    queue.persistents.add(recount);
     ++moved_;
-    if (!to) return core_.settle(queue, taken->seq, *message);
-    letters_.send(queue, *taken, copy, *to);
+    if (to.queue)
+        letters_.send(queue, taken, copy, *to.queue, progress_);
+    else
+        core_.settle(queue, taken.seq, message);
+    return true;
 }
 
-QueueEntry* MoveJob::target_of(const Queue& queue, const Message& message) {
-    if (request_.to == MoveMessages::To::queue) return find_target(queue, request_.target);
-    const auto died_in = last_death_queue(message);
-    if (!died_in) return leave("not all are dead letters"), nullptr;
-    return find_target(queue, *died_in);
-}
-
-QueueEntry* MoveJob::find_target(const Queue& queue, ByteView name) {
+MoveJob::Target MoveJob::target_of(const Queue& queue, const Message& message) {
+    if (request_.to == MoveMessages::To::nowhere) return {};
+    const std::optional<Bytes> wanted =
+        request_.to == MoveMessages::To::queue ? request_.target : last_death_queue(message);
+    if (!wanted) return {.refusal = "not all are dead letters"};
+    const Bytes& name = *wanted;
     const VirtualHost& vhost = *queue.entry.vhost;
     QueueEntry* const found = vhost.find_queue(name);
-    if (!found) return leave(fmt::format("there is no queue '{}'", name)), nullptr;
-    if (found->exclusive) return leave(fmt::format("queue '{}' is exclusive", name)), nullptr;
+    if (!found) return {.refusal = fmt::format("there is no queue '{}'", name)};
+    if (found->exclusive) return {.refusal = fmt::format("queue '{}' is exclusive", name)};
     if (letters_.mover().is_down(*found))
-        return leave(fmt::format("the node of queue '{}' is down", name)), nullptr;
+        return {.refusal = fmt::format("the node of queue '{}' is down", name)};
     const std::optional<Principal>& mover = request_.principal;
     if (mover && !has_right(core_.topology, *mover, vhost, Right::write, name))
-        return leave(fmt::format("user '{}' may not write to queue '{}'", mover->user, name)),
-               nullptr;
-    return found;
+        return {.refusal = fmt::format("user '{}' may not write to queue '{}'", mover->user, name)};
+    Queue* const here = found->here.get();
+    if (progress_->rejecting.contains(found->uid) ||
+        (here && here != &queue && here->refuses_when_full && refusing_.refuses(*here, message)))
+        return {.refusal = fmt::format("queue '{}' is full", name)};
+    return {found};
 }
 
 void MoveJob::leave(std::string reason) {

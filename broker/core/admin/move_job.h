@@ -1,8 +1,10 @@
 // MoveJob: moves messages of a queue at an operator's request, either to another queue or back to
-// the queue that dead-lettered them. It can also discard them.
+// the queue that dead-lettered them. It can also discard them. It goes no faster than the disk and
+// the targets' nodes, so that a queue of any length moves within the memory limit.
 #pragma once
 
 #include "broker/core/admin/queue_jobs.h"
+#include "broker/core/admin/queue_scan.h"
 #include "broker/core/context/turn_work.h"
 #include "broker/core/delivery/dead_letters.h"
 
@@ -17,21 +19,34 @@ public:
         RefusingQueues& refusing, MoveMessages request);
 
     bool step(Queue& queue) override;
+    bool is_waiting() const override;
+    std::optional<Milliseconds> deadline() const override;
     AdminReply reply() override;
 
 private:
+    /// It has neither a queue nor a refusal if the message is to be discarded.
+    struct Target {
+        QueueEntry* queue = nullptr;
+        /// It says why the message must stay, or is empty.
+        std::string refusal = {};
+    };
+
+    // These return true when all selected messages have been examined.
     bool step_in_order(Queue& queue);
     bool step_by_position(Queue& queue);
+    bool must_pause(const Queue& queue) const;
+    /// Returns true if the messages in transit have had no answer for too long.
+    bool is_stalled() const;
+    /// Ends the job without examining the remaining messages.
+    void leave_rest(const Queue& queue);
     /// Loads the part from the store or the scratch file.
     void load(Queue& queue, const AbsentPart& part);
-    /// Loads the chosen messages of a page. Returns false if no page can contain `seq`.
+    /// Loads those messages of a page that are to be moved. Returns false if no page that has not
+    /// been searched can contain `seq`.
     bool load_chosen(Queue& queue, storage::Seq seq);
-    /// `take()` removes the message from the queue, and returns nothing if it has left meanwhile.
-    template <class Take>
-    void move(Queue& queue, const QueuedMessage& entry, Take&& take);
-    /// Returns null, and records the reason, if the message must stay.
-    QueueEntry* target_of(const Queue& queue, const Message& message);
-    QueueEntry* find_target(const Queue& queue, ByteView name);
+    /// Returns false if the message is in a page, which is being loaded for another attempt.
+    bool move(Queue& queue, const QueuedMessage& entry);
+    Target target_of(const Queue& queue, const Message& message);
     void leave(std::string reason);
 
     CoreContext& core_;
@@ -41,14 +56,15 @@ private:
     MoveMessages request_;
     /// Messages from this seq on arrived after the request, and stay.
     const storage::Seq end_;
-    /// All messages before this seq have been examined.
-    storage::Seq at_ = 0;
+    QueueScan scan_;
+    bool has_examined_all_ = false;
     /// All positions of the request before this index have been examined.
     std::size_t next_position_ = 0;
     std::shared_ptr<const PagedPeek> peek_;
     /// The pages whose chosen messages have been loaded.
     std::set<storage::PageId> searched_;
     TurnWork work_;
+    const std::shared_ptr<MoveProgress> progress_ = std::make_shared<MoveProgress>();
     std::uint64_t moved_ = 0;
     std::uint64_t left_ = 0;
     /// The first reason for which a message was left in the queue.

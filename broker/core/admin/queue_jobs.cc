@@ -6,15 +6,29 @@ namespace lvt::broker {
 
 namespace {
 
-bool waits_for_disk(const Queue& queue) { return queue.reading || queue.loading; }
+bool can_step(const QueueJob& job, const Queue& queue) {
+    return !queue.reading && !queue.loading && !job.is_waiting();
+}
+
+AdminReply reply_without_queue(const QueueEntry* entry) {
+    if (!entry) return {AdminOutcome::not_found, "the queue was deleted", 0};
+    return {AdminOutcome::unavailable, "the queue's leader has changed during the request", 0};
+}
 
 }  // namespace
 
 bool QueueJobs::has_work() const {
     return std::ranges::any_of(jobs_, [&](const auto& job) {
         const Queue* const queue = topology_.find_queue(job->queue());
-        return !queue || !waits_for_disk(*queue);
+        return !queue || can_step(*job, *queue);
     });
+}
+
+std::optional<Milliseconds> QueueJobs::next_deadline() const {
+    std::optional<Milliseconds> first;
+    for (const auto& job : jobs_)
+        if (const auto own = job->deadline()) first = std::min(first.value_or(*own), *own);
+    return first;
 }
 
 std::vector<AdminAnswer> QueueJobs::step() {
@@ -22,7 +36,7 @@ std::vector<AdminAnswer> QueueJobs::step() {
     std::erase_if(jobs_, [&](const std::unique_ptr<QueueJob>& job) {
         Queue* const queue = topology_.find_queue(job->queue());
         if (!queue) {
-            done.push_back({job->id(), {AdminOutcome::not_found, "the queue was deleted", 0}});
+            done.push_back({job->id(), reply_without_queue(topology_.find_entry(job->queue()))});
             return true;
         }
         if (queue->is_damaged() && !job->handles_damage()) {
@@ -30,7 +44,7 @@ std::vector<AdminAnswer> QueueJobs::step() {
                 {job->id(), {AdminOutcome::unavailable, "the queue has damaged messages", 0}});
             return true;
         }
-        if (waits_for_disk(*queue) || !job->step(*queue)) return false;
+        if (!can_step(*job, *queue) || !job->step(*queue)) return false;
         done.push_back({job->id(), job->reply()});
         return true;
     });

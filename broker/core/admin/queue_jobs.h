@@ -24,6 +24,9 @@ public:
     virtual bool step(Queue& queue) = 0;
     /// Returns the reply. Requires that the job is done.
     virtual AdminReply reply() = 0;
+    /// Returns true if the next step must wait for an event of the core, or for deadline().
+    virtual bool is_waiting() const { return false; }
+    virtual std::optional<Milliseconds> deadline() const { return std::nullopt; }
     /// Other jobs fail on a queue that has unreadable messages.
     virtual bool handles_damage() const { return false; }
 
@@ -38,8 +41,9 @@ public:
 
     void add(std::unique_ptr<QueueJob> job) { jobs_.push_back(std::move(job)); }
     bool empty() const { return jobs_.empty(); }
-    /// Returns true if a job can run without waiting for the disk.
+    /// Returns true if a job can run without waiting.
     bool has_work() const;
+    std::optional<Milliseconds> next_deadline() const;
     /// Runs one step of each job. Returns the replies of those that are done.
     std::vector<AdminAnswer> step();
 

@@ -39,6 +39,7 @@ public:
     void administer(AdminId id, const ForgetStreamOffset& request);
 
     bool has_work() const { return !jobs_.empty() && jobs_.has_work(); }
+    std::optional<Milliseconds> next_deadline() const { return jobs_.next_deadline(); }
     /// Advances the jobs. It is called once per turn.
     void resume() {
         if (!jobs_.empty()) run_jobs();

@@ -198,7 +198,8 @@ RemoteMoves DeadLetters::put(
 
 /// The copy and the settle of the original share one commit, as with dead letters.
 void DeadLetters::send(
-    Queue& from, const QueuedMessage& original, const MessagePtr& copy, QueueEntry& to) {
+    Queue& from, const QueuedMessage& original, const MessagePtr& copy, QueueEntry& to,
+    const std::shared_ptr<MoveProgress>& progress) {
     Route route;
     route.add(to);
     split_off_other_logs(route, from.entry);
@@ -208,6 +209,11 @@ void DeadLetters::send(
     if (from.delayed) from.delayed->begin_transit(*original.message);
     RemoteMove::Original sent{from.uid, original.seq, original.message, moves.size()};
     sent.sent = std::make_unique<QueuedMessage>(original);
+    sent.progress = progress;
+    if (progress) {
+        progress->bytes_in_transit += original.message->charge();
+        progress->changed_at = core_.now.monotonic;
+    }
     send_elsewhere(std::move(moves), from, std::move(sent));
 }
 

@@ -45,7 +45,9 @@ public:
 
     /// Moves a message: puts `copy` into `to` and settles the original, which has been taken out of
     /// `from`. Another node may reject the copy.
-    void send(Queue& from, const QueuedMessage& original, const MessagePtr& copy, QueueEntry& to);
+    void send(
+        Queue& from, const QueuedMessage& original, const MessagePtr& copy, QueueEntry& to,
+        const std::shared_ptr<MoveProgress>& progress = {});
     /// Enqueues a message that the broker has made and that has no original, such as an event.
     void publish(const Route& route, const MessagePtr& message);
     /// Puts the message back into its place in the queue.

@@ -38,6 +38,17 @@ struct RemoteWait {
 };
 using RemoteWaitPtr = std::shared_ptr<RemoteWait>;
 
+/// Tells an operator's move what has become of the messages that it has sent to other nodes or logs.
+struct MoveProgress {
+    /// This is the memory of the messages that have no answer yet.
+    std::uint64_t bytes_in_transit = 0;
+    /// This is the monotonic time of the latest send or answer.
+    Milliseconds changed_at{0};
+    /// It has the targets that have rejected messages, which are back in their source.
+    std::set<storage::QueueUid> rejecting;
+    std::uint64_t returned = 0;
+};
+
 /// A message that this node gives to queues of another one, and settles when they have it: a dead letter, a delayed message.
 struct RemoteMove {
     struct Original {
@@ -53,6 +64,8 @@ struct RemoteMove {
         /// Somebody who was to have one has none.
         bool misses = false;
         Ticket began = {};
+        /// It is null unless an operator moves the message.
+        std::shared_ptr<MoveProgress> progress = {};
     };
     /// Null: there is nothing to settle.
     std::shared_ptr<Original> original;

@@ -169,6 +169,12 @@ void RemoteMover::settle_move(const RemoteMove& move) {
         std::ranges::copy(move.queues, std::back_inserter(original.death->arrived));
     ASSERT(original.awaited > 0);
     if (--original.awaited > 0) return;
+    if (MoveProgress* const progress = original.progress.get()) {
+        progress->bytes_in_transit -= original.message->charge();
+        progress->changed_at = core_.now.monotonic;
+        progress->returned += original.misses ? 1 : 0;
+        if (original.misses) progress->rejecting.insert(move.queues.begin(), move.queues.end());
+    }
     Queue* const queue = core_.topology.find_queue(original.queue);
     // A queue that was rebuilt meanwhile has the message again, or another one with its seq.
     if (!queue || original.began.value() < queue->served_since) return;

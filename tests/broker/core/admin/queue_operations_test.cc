@@ -269,6 +269,43 @@ TEST_P(QueueOperations, DeadLettersGoBackWhereTheyDiedAndMayDieAgain) {
     EXPECT_EQ(ready("dead"), 0u);
 }
 
+TEST_P(QueueOperations, ARetryDoesNotPageInTheMessagesThatItLeaves) {
+    const auto arguments = amqp::Table().add_string("x-dead-letter-exchange", "");
+    declare("jobs", amqp::Table(arguments).add_string("x-dead-letter-routing-key", "dead"));
+    declare("dead");
+    // Transient messages are in pages, and persistent ones are in the store after the restart.
+    for (const bool persistent : {false, true}) {
+        for (int i = 0; i < 12; ++i) {
+            fill("dead", 100, 10'000, persistent);
+            client_.publish(1, "", "jobs", std::to_string(i), persistent);
+            const auto got = client_.get(1, "jobs", false);
+            client_.nack(1, std::get<amqp::BasicGetOk>(got->method).delivery_tag, false, false);
+        }
+        broker_.run();
+        if (persistent) broker_.restart();
+        const AdminReply reply = move("dead", To::where_it_died);
+        EXPECT_EQ(std::pair(reply.count, reply.left), std::pair(12ul, 1200ul));
+        EXPECT_LT(broker_.core().topology().resident_bytes(), 3'000'000u);
+        EXPECT_EQ(peek_all("jobs", 100), numbers(0, 12));
+        EXPECT_EQ(move("jobs", To::nowhere).count, 12u);
+        EXPECT_EQ(move("dead", To::nowhere).count, 1200u);
+        EXPECT_EQ(ready("dead"), 0u);
+    }
+}
+
+TEST_P(QueueOperations, AMoveWaitsForTheDisk) {
+    declare("from");
+    declare("to");
+    fill("from", 150, 100'000);
+    broker_.set_auto_sync(false);
+    broker_.begin(MoveMessages{.vhost = "/", .queue = "from", .target = "to"});
+    broker_.advance(Milliseconds{2000});
+    EXPECT_GT(ready("from"), 50u);
+    broker_.set_auto_sync(true);
+    broker_.advance(Milliseconds{2000});
+    EXPECT_EQ(ready("to"), 150u);
+}
+
 TEST_P(QueueOperations, StaysWhereTheTargetIsFullMissingOrForbidden) {
     amqp::Table arguments;
     arguments.add_long("x-max-length", 2).add_string("x-overflow", "reject-publish");

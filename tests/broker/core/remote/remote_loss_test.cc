@@ -253,6 +253,24 @@ TEST_P(LargeRemoteLoss, ExpiredMessagesStayInTheirQueueWhileTheirTargetIsDown) {
     home.call<amqp::ChannelClose>(1, amqp::QueueDeclare{.queue = "q", .passive = true});
 }
 
+TEST_P(LargeRemoteLoss, AMoveWaitsForItsTargetAndEndsIfThatDoesNotReply) {
+    SimClient& home = cluster.client(0);
+    cluster.client(1).declare_queue(1, "target");
+    declare(home, "q", {});
+    for (int i = 0; i < 60; ++i) home.publish(1, "", "q", Bytes(100'000, 'x'));
+    cluster.run();
+    cluster.stall(0, 1);
+    const AdminReply reply =
+        cluster.node(0).administer(MoveMessages{.vhost = "/", .queue = "q", .target = "target"});
+    EXPECT_EQ(reply.text, "the node of a target does not reply");
+    EXPECT_GT(reply.left, 30u);
+    EXPECT_EQ(reply.count + reply.left, 60u);
+    cluster.unstall_all();
+    cluster.run();
+    EXPECT_EQ(cluster.node(0).queue("q").messages_ready, reply.left);
+    EXPECT_EQ(cluster.node(1).queue("target").messages_ready, reply.count);
+}
+
 TEST_P(RemoteLoss, AnAbsentNodeDoesNotStopTheDeadLettersForOtherQueues) {
     SimClient& home = cluster.client(0);
     cluster.client(1).declare_queue(1, "away");
@@ -317,7 +335,10 @@ TEST_P(RemoteLoss, WhatIsSentToAFullQueueElsewhereComesBack) {
     request.vhost = "/";
     request.queue = "q";
     request.target = "small";
-    EXPECT_EQ(cluster.node(0).administer(std::move(request)).outcome, AdminOutcome::done);
+    const AdminReply reply = cluster.node(0).administer(std::move(request));
+    EXPECT_EQ(reply.outcome, AdminOutcome::done);
+    EXPECT_EQ(std::pair(reply.count, reply.left), std::pair(2ul, 3ul));
+    EXPECT_EQ(reply.text, "queue 'small' is full");
     cluster.run();
     EXPECT_EQ(cluster.node(1).queue("small").messages_ready, 2u);
     home.consume(1, "q", true);

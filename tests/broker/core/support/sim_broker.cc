@@ -251,6 +251,8 @@ void SimBroker::begin(AdminRequest request) {
 AdminReply SimBroker::administer(AdminRequest request) {
     begin(std::move(request));
     run();
+    // A long move waits for timers, such as the one that pages messages out.
+    for (int ticks = 0; answers_.empty() && ticks < 2000; ++ticks) advance(Milliseconds{10});
     ASSERT(answers_.size() == 1);
     return answers_.front().reply;
 }
