@@ -57,7 +57,10 @@ readonly browser_packages=(chromium chromium-driver python3-selenium)
 readonly test_packages=("${client_packages[@]}" "${service_packages[@]}" "${browser_packages[@]}")
 readonly package_packages=(python3 dpkg-dev lintian "${java_packages[@]}")
 readonly fuzz_packages=(clang libclang-rt-dev llvm)
-readonly lint_packages=(git clang-format clang-tidy flake8 mypy shellcheck python3-pytest nodejs)
+# CI runs on Debian 12, whose default clang-tidy takes four times as long.
+clang_tidy='clang-tidy'
+[[ $system != bookworm ]] || clang_tidy='clang-tidy-22'
+readonly lint_packages=(git clang-format "$clang_tidy" flake8 mypy shellcheck python3-pytest nodejs)
 readonly arm64_packages=(g++-aarch64-linux-gnu qemu-user)
 
 can_be_root() { [[ $(id -u) -eq 0 ]] || command -v sudo >/dev/null; }

@@ -23,7 +23,7 @@ Bytes property(const amqp::Table& table, ByteView name) {
 }  // namespace
 
 Result<Bytes> server_greeting(std::uint16_t port) {
-    const Error silent{ErrorKind::io, "the server does not speak AMQP 0-9-1"};
+    Error silent{ErrorKind::io, "the server does not speak AMQP 0-9-1"};
     const OwnedFd socket(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
     for (const int option : {SO_RCVTIMEO, SO_SNDTIMEO})
         ::setsockopt(socket.get(), SOL_SOCKET, option, &kGreetingTimeout, sizeof kGreetingTimeout);

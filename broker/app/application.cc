@@ -133,7 +133,7 @@ void Application::make_watch() {
 
 Result<void> Application::open_control() {
     if (node_.member) {
-        node_.member->serve(InquiryKind::control, [this](std::string question, auto reply) {
+        node_.member->serve(InquiryKind::control, [this](std::string question, const auto& reply) {
             node_.thread->loop().post([this, reply, question = std::move(question)] {
                 if (node_.control) return node_.control->answer_member(question, reply);
                 reply(kExitUnavailable, "this node is not operated by ctl");

@@ -35,7 +35,7 @@ Result<Reply> await_reply(const Application& application, const Start& start) {
 Result<json::value> run_verb(Application& application, const char* verb, json::object args) {
     args["vhost"] = application.config().default_user.vhost;
     Result<ControlAnswer> answer = await_reply<ControlAnswer>(
-        application, [&](auto done) { application.control(verb, std::move(args), done); });
+        application, [&](const auto& done) { application.control(verb, std::move(args), done); });
     if (!answer) return answer.error();
     if (answer->error.empty())
         return answer->serialized.empty() ? answer->value : json::parse(answer->serialized);
@@ -48,7 +48,7 @@ Result<json::value> run_verb(Application& application, const char* verb, json::o
 }
 
 Result<AdminReply> administer(Application& application, lvt::broker::AdminRequest request) {
-    Result<AdminReply> reply = await_reply<AdminReply>(application, [&](auto done) {
+    Result<AdminReply> reply = await_reply<AdminReply>(application, [&](const auto& done) {
         application.core_thread().administer(std::move(request), done);
     });
     if (!reply || reply->outcome == AdminOutcome::done) return reply;

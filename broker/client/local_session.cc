@@ -165,6 +165,7 @@ void LocalSession::close_channel(std::uint16_t number) {
 
 void LocalSession::close() {
     std::vector<broker::SlotProgress> progress;
+    progress.reserve(channels_.size());
     for (const auto& [number, channel] : channels_)
         progress.push_back({ChannelId(number), channel.slot, channel.delivered});
     core_.close(std::move(progress));

@@ -44,7 +44,7 @@ std::optional<ArgumentFault> check_cipher_options(const CtlOptions& options) {
 std::string argument_or_input(
     const CtlOptions& options, std::size_t index, const char* prompt, std::ostream& out) {
     if (index < options.args.size()) return options.args[index];
-    if (!options.no_banner()) out << prompt << ": " << std::endl;
+    if (!options.no_banner()) out << prompt << ": \n" << std::flush;
     std::string line;
     std::getline(std::cin, line);
     return line;

@@ -90,7 +90,7 @@ int run_set_log_level(VerbContext& context) {
 int run_hash_password(const CtlOptions& options, std::ostream& out, std::ostream&) {
     std::string password;
     if (options.args.empty()) {
-        if (!options.no_banner()) out << "Password: " << std::endl;
+        if (!options.no_banner()) out << "Password: \n" << std::flush;
         std::getline(std::cin, password);
     } else {
         password = options.args.front();

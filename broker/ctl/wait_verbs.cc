@@ -94,7 +94,7 @@ public:
 
 private:
     void print_progress(const std::string& line) const {
-        if (!options_.no_banner()) out_ << line << std::endl;
+        if (!options_.no_banner()) out_ << line << '\n' << std::flush;
     }
     int fail(const std::string& text, int code) const {
         err_ << "Error:\n" << text << '\n';

@@ -1,8 +1,8 @@
 """Runs clang-tidy on the files of each module together, and remembers what has passed.
 
-clang-tidy spends most of its time in the headers of the standard library, so one translation unit
-per module is several times faster than one per file. A module is a folder with a CMakeLists.txt,
-together with its subfolders.
+clang-tidy spends most of its time on parsing the same headers, so one translation unit per module
+is several times faster than one per file. A module is a folder with a CMakeLists.txt, together
+with its subfolders.
 
 A unit that passes leaves an empty file in the folder `clang-tidy` of $LEVERET_CACHE, or else of the
 build folder. Its name is a digest of all that the result depends on, without the checkout's path.
@@ -22,6 +22,8 @@ from pathlib import Path
 
 # `./dev lint` configures this folder with a compile command for each source file.
 BUILD = "build/lint"
+# Version 22 skips the system's headers, and so needs a quarter of the time of earlier ones.
+PROGRAM = "clang-tidy-22" if shutil.which("clang-tidy-22") else "clang-tidy"
 INCLUDE = re.compile(r'^\s*#\s*include\s+["<]([^">]+)[">]', re.M)
 # A file that defines one of these functions cannot share a translation unit.
 ENTRY_POINT = re.compile(r"\bint (main|LLVMFuzzerTestOneInput)\(")
@@ -95,7 +97,7 @@ def check_unit(root: Path, unit: Unit, tools: bytes) -> str:
     source = root / BUILD / "units" / (unit.name.replace("/", "-") + (".c" if is_c else ".cc"))
     # Findings in other files are dropped: such a file is exempt, or another unit reports it.
     only = json.dumps([{"name": f"/{file}"} for file in unit.files])
-    command = ["clang-tidy", "--quiet", f"--config-file={root / '.clang-tidy'}",
+    command = [PROGRAM, "--quiet", f"--config-file={root / '.clang-tidy'}",
                f"--line-filter={only}", str(source), "--",
                "-std=c11" if is_c else "-std=c++20", "-w", "-ferror-limit=0", *unit.options]
     invocation = tools + json.dumps(command).replace(str(root), "").encode()
@@ -117,7 +119,7 @@ def check_unit(root: Path, unit: Unit, tools: bytes) -> str:
 
 def tool_versions() -> bytes:
     """Returns the versions of clang-tidy and of the packages that have the system's headers."""
-    commands = [["clang-tidy", "--version"]]
+    commands = [[PROGRAM, "--version"]]
     if shutil.which("dpkg-query"):
         commands.append(["dpkg-query", "--show", "lib*-dev"])
     return b"".join(subprocess.run(command, check=True, capture_output=True).stdout

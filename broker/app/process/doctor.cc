@@ -63,6 +63,7 @@ struct Port : ConfiguredPort {
 
 std::vector<Port> ports_of(const Config& config) {
     std::vector<Port> all;
+    all.reserve(config.listeners.size() + config.tls_listeners.size());
     for (const ListenAddress& one : config.listeners)
         all.push_back({{"listeners.tcp.default", one}, true});
     for (const ListenAddress& one : config.tls_listeners)
@@ -268,6 +269,7 @@ Finding examine_open_files() {
 
 std::vector<Finding> examine(const Config& config) {
     std::vector<Finding> findings;
+    findings.reserve(config.warnings.size());
     for (const std::string& warning : config.warnings)
         findings.push_back({FindingKind::warning, warning});
     const bool runs =

@@ -81,7 +81,7 @@ void finish_passwords(Draft& draft, const SettingMap& settings) {
 Result<std::optional<Assignment>> links_listener(
     const Draft& draft, const SettingMap& settings, const std::string& encrypted_by) {
     const auto& formation = draft.config.cluster_formation;
-    const std::optional<Assignment> nothing;
+    std::optional<Assignment> nothing;
     if (!wants_cluster(draft.config)) return nothing;
     if (const auto setting = settings.find("cluster.listener");
         setting != settings.end() && setting->second.value == "none")

@@ -67,7 +67,7 @@ public:
 
 private:
     template <class M, class Answer>
-    Proposal::Client answering(Answer answer);
+    Proposal::Client answering(const Answer& answer);
     void fail(ChannelState& channel, amqp::AmqpError error);
     void apply_entry(const ClusterEntry& entry);
     /// Delays the proposal's answer until the other nodes have applied the log up to `index`.
@@ -117,7 +117,7 @@ Done ClusterChanges::make_all(
 }
 
 template <class M, class Answer>
-Proposal::Client ClusterChanges::answering(Answer answer) {
+Proposal::Client ClusterChanges::answering(const Answer& answer) {
     Proposal::Client client;
     client.after = [this, answer](ChannelState& waiting, const AdminReply& outcome) {
         const Done done = outcome.outcome == AdminOutcome::done

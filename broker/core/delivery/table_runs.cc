@@ -69,7 +69,7 @@ std::optional<Bytes> next_candidate(ByteView pattern, ByteView key) {
     for (std::size_t in_key = 0; in_key <= key.size();) {
         const Bytes before(key.substr(0, in_key));
         // The slash is the character after the dot.
-        const Bytes behind = before.empty() ? "" : before.substr(0, in_key - 1) + '/';
+        Bytes behind = before.empty() ? "" : before.substr(0, in_key - 1) + '/';
         if (in_pattern > pattern.size()) return behind;
         const ByteView word = next_word(pattern, in_pattern);
         if (word == "#") break;

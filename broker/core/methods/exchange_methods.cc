@@ -168,7 +168,7 @@ Done ExchangeMethods::check_new_binding(
 
 amqp::AmqpResult<std::optional<MetadataCommand>> ExchangeMethods::plan(
     const SessionState& session, const BindingRequest& request) const {
-    const std::optional<MetadataCommand> nothing;
+    std::optional<MetadataCommand> nothing;
     const Topology& topology = core_.topology;
     const VirtualHost& vhost = *session.vhost;
     const char* const kind = request.to_queue ? "queue" : "exchange";
@@ -208,7 +208,7 @@ amqp::AmqpResult<std::optional<MetadataCommand>> ExchangeMethods::plan(
     const QueueEntry* const queue = destination.queue;
     if (queue && is_locked(*queue, session)) return locked(*queue);
     if (bound == request.bind) return nothing;
-    const auto command = [&]<class Command>(Command) -> std::optional<MetadataCommand> {
+    const auto command = [&]<class Command>(const Command&) -> std::optional<MetadataCommand> {
         return Command{
             vhost.name(),
             source->name(),

@@ -145,6 +145,7 @@ void SessionMethods::perform(LaneIndex lane, CloseSession& command) {
     if (core_.client_work.is_over()) return yield(std::move(command));
     core_.client_work.add_end();
     std::vector<ChannelId> ids;
+    ids.reserve(session->channels.size());
     for (const auto& [id, channel] : session->channels) ids.push_back(id);
     for (const ChannelId id : ids) sessions_.drain_deferred(*session, id);
     for (const auto& [id, channel] : session->channels) {

@@ -262,7 +262,7 @@ void Parking::start_retry() {
     options.prepare_destination = nullptr;
     options.on_source_lost = nullptr;
     options.parks_unroutable = options.parks_at_once = true;
-    options.park = [this](const CarriedMessage& message, const std::string& reason, auto done) {
+    options.park = [this](const auto& message, const std::string& reason, const auto& done) {
         add_job(message, reason, [this, done](const std::string& error) {
             if (retry_ && error.empty()) ++retry_->parked_again;
             done(error);

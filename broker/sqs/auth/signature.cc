@@ -88,7 +88,7 @@ std::optional<Milliseconds> time_of(const Bytes& signed_at) {
     if (signed_at.size() != stamp_size || signed_at[8] != 'T' || signed_at.back() != 'Z')
         return std::nullopt;
     const auto number = [&](std::size_t from, std::size_t size) {
-        return std::atoi(signed_at.substr(from, size).c_str());  // NOLINT(cert-err34-c): digits
+        return static_cast<int>(std::strtol(signed_at.substr(from, size).c_str(), nullptr, 10));
     };
     for (std::size_t i = 0; i + 1 < stamp_size; ++i)
         if (i != 8 && !std::isdigit(static_cast<unsigned char>(signed_at[i]))) return std::nullopt;

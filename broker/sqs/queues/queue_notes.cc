@@ -170,7 +170,7 @@ bool lets_redrive(const QueueNotes& notes, ByteView source) {
 ApiResult<std::optional<Redrive>> read_redrive(ByteView policy) {
     constexpr std::int64_t count_max = 1000;
     if (policy.empty()) return std::optional<Redrive>();
-    const ApiError invalid{
+    ApiError invalid{
         ErrorCode::invalid_parameter_value,
         fmt::format(
             "Value {} for parameter RedrivePolicy is invalid. Reason: It needs a "

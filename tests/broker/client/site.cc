@@ -104,7 +104,7 @@ bool Site::can_disconnect() const {
 
 void Site::disturb(const std::function<void(Client&)>& meanwhile) {
     if (place_ == Place::external && can_disconnect()) {
-        // NOLINTNEXTLINE(cert-env33-c): whoever runs the test has given this command.
+        // NOLINTNEXTLINE(bugprone-command-processor): the test's user has given this command.
         if (std::system(std::getenv("LEVERET_DISCONNECT")) != 0)
             throw std::runtime_error("LEVERET_DISCONNECT has failed");
     }

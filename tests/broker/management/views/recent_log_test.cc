@@ -22,6 +22,7 @@ private:
 
 std::vector<std::string> texts(const RecentLog::Excerpt& excerpt) {
     std::vector<std::string> out;
+    out.reserve(excerpt.lines.size());
     for (const RecentLog::Line& line : excerpt.lines) out.push_back(line.text);
     return out;
 }

@@ -31,7 +31,7 @@ struct PeerNode {
               {[this](std::uint64_t link, cluster::LinkFrame frame) {
                    on_frame(link, std::move(frame));
                },
-               [this, &loop](const std::string&, auto done) {
+               [this, &loop](const std::string&, const auto& done) {
                    loop.post([this, done] { done(addresses); });
                },
                {},
