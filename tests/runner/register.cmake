@@ -4,9 +4,32 @@
 # They also write test_index.json into the build folder. needs.py reads it to find out what a
 # selection of tests needs, before anything is built.
 
-add_custom_target(quick_tests)       # The tests labelled `quick` need these programs.
-add_custom_target(sanitized_tests)   # These programs also run under ASan and UBSan.
-add_custom_target(concurrent_tests)  # These programs also run under TSan.
+add_custom_target(quick_tests)  # The tests labelled `quick` need these programs.
+
+# CI runs these programs again under a sanitizer. Each sanitizer needs a build of its own, and there
+# is no time for two of the whole broker. `./dev asan` and `./dev tsan` run all programs.
+set(leveret_asan_programs
+    protocol_test http_codec_test storage_test journal_test cluster_transport_test
+    core_behaviour_test core_cluster_test
+    assembler_fuzz broker_fuzz formation_message_fuzz frame_fuzz journal_fuzz method_fuzz mqtt_fuzz
+    properties_fuzz proxy_fuzz raft_message_fuzz record_fuzz session_fuzz stomp_fuzz table_fuzz
+    websocket_fuzz)
+set(leveret_tsan_programs journal_test leveret_net_test)
+foreach(sanitizer asan tsan)
+    add_custom_target(${sanitizer}_tests)
+    add_dependencies(${sanitizer}_tests ${leveret_${sanitizer}_programs})
+endforeach()
+
+# leveret_sanitizer_labels(OUT PROGRAM): sets OUT to the sanitizers whose lists have the program.
+function(leveret_sanitizer_labels out program)
+    set(found "")
+    foreach(sanitizer asan tsan)
+        if(program IN_LIST leveret_${sanitizer}_programs)
+            list(APPEND found ${sanitizer})
+        endif()
+    endforeach()
+    set(${out} ${found} PARENT_SCOPE)
+endfunction()
 
 # The tests of packages and of embedding need everything that is installed.
 set(leveret_products leveret)
@@ -64,7 +87,7 @@ endfunction()
 
 # leveret_test(NAME SOURCES ... LIBRARIES ... [LABELS ...] [SEEDED ...]): builds a GoogleTest
 # program and registers each of its cases as a quick unit test. The folders between `tests` and the
-# program become labels. The label `concurrent` adds the program to the TSan run, and the
+# program become labels. The label `concurrent` marks a program with several threads, and the
 # label `unsanitized` leaves it out of every run with a sanitizer.
 #
 # SEEDED lists cases (`Suite.Case`) that take long for their seeds. Such a case plays a sample of
@@ -82,16 +105,11 @@ function(leveret_test name)
         leveret_unoptimised(${name})
     endif()
     add_dependencies(quick_tests ${name})
-    if(NOT "unsanitized" IN_LIST ARG_LABELS)
-        add_dependencies(sanitized_tests ${name})
-    endif()
-    if("concurrent" IN_LIST ARG_LABELS)
-        add_dependencies(concurrent_tests ${name})
-    endif()
 
     file(RELATIVE_PATH folder ${PROJECT_SOURCE_DIR}/tests ${CMAKE_CURRENT_SOURCE_DIR})
     string(REPLACE "/" ";" areas ${folder})
-    set(labels ${areas} ${ARG_LABELS} unit)
+    leveret_sanitizer_labels(sanitizers ${name})
+    set(labels ${areas} ${ARG_LABELS} ${sanitizers} unit)
     gtest_discover_tests(${name} NO_PRETTY_VALUES DISCOVERY_TIMEOUT 600)
     # Only the preset asan-fast, which CI uses, has batches.
     set(has_batch 0)

@@ -65,9 +65,9 @@ finish_background() {
 # CI's sanitized programs: `./dev build-sanitized`.
 build_sanitized() {
     configure asan-fast
-    compile asan-fast sanitized_tests
+    compile asan-fast asan_tests
     configure tsan
-    compile tsan concurrent_tests
+    compile tsan tsan_tests
 }
 
 # selects_tests CTEST-OPTION...: succeeds if the options contain -R or -L.
@@ -110,9 +110,9 @@ run_other_tests() {
     build_sanitized
 
     sanitizer_options
-    say "the unit tests under ASan and UBSan"
-    run_ctest asan asan-fast --label-regex '^whole$' --label-exclude '^unsanitized$' "$@"
-    say "the tests labelled concurrent under TSan"
+    say "the parsers, the journal and the core under ASan and UBSan"
+    run_ctest asan asan-fast --label-regex '^whole$' --label-regex '^asan$' "$@"
+    say "the journal and the network threads under TSan"
     without_aslr
-    run_ctest tsan tsan --label-regex '^concurrent$' "$@"
+    run_ctest tsan tsan --label-regex '^tsan$' "$@"
 }
