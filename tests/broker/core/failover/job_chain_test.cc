@@ -110,15 +110,20 @@ public:
             *nodes_.node(kWorkerNode).core().topology().find_vhost("/")->find_queue("q");
         const std::size_t leader = queue.server.value() - 1;
         const cluster::NodeId other((leader + 1 + random_() % 2) % 3 + 1);
-        switch (leader == kWorkerNode ? 0 : random_() % 4) {
+        switch (random_() % (leader == kWorkerNode ? 3 : 5)) {
             case 0:
                 nodes_.node(leader).begin(HandOverShard{queue.home, other});
                 return work(20, Milliseconds{10});
             case 1:
                 nodes_.freeze(leader);
-                work(30, Milliseconds{300});
+                if (leader == kWorkerNode) nodes_.advance(Milliseconds{3000});
+                if (leader != kWorkerNode) work(30, Milliseconds{300});
                 return nodes_.wake(leader);
             case 2:
+                for (const std::size_t step : {1, 2}) nodes_.cut(leader, (leader + step) % 3);
+                work(random_() % 30, Milliseconds{300});
+                break;
+            case 3:
                 nodes_.node(leader).core().begin_stop(nodes_.node(leader).clock().now());
                 nodes_.node(leader).end_turn();
                 work(20, Milliseconds{10});
@@ -127,8 +132,7 @@ public:
                 nodes_.crash(leader);
                 work(60, Milliseconds{30});
         }
-        for (std::size_t node = 0; node < 3; ++node)
-            if (node != leader) nodes_.join(leader, node);
+        for (const std::size_t step : {1, 2}) nodes_.join(leader, (leader + step) % 3);
     }
 
     void expect_progress() {
