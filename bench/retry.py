@@ -44,7 +44,10 @@ def measure(helpers: Any, nodes: list[Any], messages: int) -> None:
         [last.binary, "bench", "--url", last.broker.url, "--queue-prefix", "jobs", "--declare",
          "none", "--keep", "--consumers", "0", "--persistent", "--confirm", "500", "--messages",
          str(messages)], stdout=subprocess.DEVNULL, check=True)
-    helpers.await_true(lambda: f"dead {messages}" in ctl(first, "list_queues"), first.log, 0.5)
+    # The last dead letters are still on their way.
+    listing = ""
+    while listing != (listing := ctl(first, "list_queues")):
+        time.sleep(2)
     for name, policy in TARGETS.items():
         ctl(first, "set_policy", "jobs", "^jobs", policy)
         began = time.monotonic()
