@@ -52,8 +52,10 @@ class _Connection:
         self._ends = (client, server)
         self.flows = threading.Event()
         self.flows.set()
+        # A pump may close its socket as soon as it runs.
+        for end in self._ends:
+            end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         for source, sink in ((client, server), (server, client)):
-            sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
             threading.Thread(target=self._pump, args=(source, sink), daemon=True).start()
 
     def cut(self):
