@@ -129,6 +129,8 @@ void Dispatcher::open(Queue& queue) {
     if (consumer.no_ack) {
         if (queue.persistent && entry.message->persistent()) {
             channel.last_ticket = core_.commits.ticket();
+            if (queue.duplicates) [[unlikely]]
+                free_id(core_, channel, queue.entry, *entry.message);
             core_.settle(queue, entry.seq, *entry.message);
         } else if (queue.duplicates) [[unlikely]] {
             core_.settle(queue, entry.seq, *entry.message);

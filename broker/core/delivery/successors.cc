@@ -30,6 +30,15 @@ std::uint64_t leader_changes_of(const QueueEntry& queue) {
     return queue.shard != nullptr ? queue.shard->leader_changes : 0;
 }
 
+/// Returns nothing unless the channel belongs to a client of this node.
+std::optional<HeldId> id_ending_with(
+    const ChannelState& channel, const QueueEntry& queue, const Message& message) {
+    if (channel.session->internal || caches_ids(queue.settings)) return std::nullopt;
+    const std::optional<DeduplicationKey> key = MessageIds(message).key_in(queue.settings);
+    if (!key) return std::nullopt;
+    return HeldId{queue.uid, *key, leader_changes_of(queue)};
+}
+
 /// Removes from `ids` the message's ID in each queue that it can reach.
 Succession take_ids(
     const Topology& topology, std::set<HeldId>& ids, const Route& route, const Message& message) {
@@ -61,11 +70,18 @@ Succession take_ids(
 void hold_id(
     ChannelState& channel, ConsumerSlot slot, DeliveryIndex index, const QueueEntry& queue,
     const Message& message) {
-    if (channel.session->internal || caches_ids(queue.settings)) return;
-    const std::optional<DeduplicationKey> key = MessageIds(message).key_in(queue.settings);
-    if (!key) return;
+    const std::optional<HeldId> id = id_ending_with(channel, queue, message);
+    if (!id) return;
     if (!channel.held_ids) channel.held_ids = std::make_unique<HeldIds>();
-    (*channel.held_ids)[{slot, index}] = {queue.uid, *key, leader_changes_of(queue)};
+    (*channel.held_ids)[{slot, index}] = *id;
+}
+
+void free_id(
+    CoreContext& core, const ChannelState& channel, const QueueEntry& queue,
+    const Message& message) {
+    if (!queue.replicated || !queue.settings.deduplicates) return;
+    if (const auto id = id_ending_with(channel, queue, message))
+        core.freed_ids.add(*id, core.now.monotonic);
 }
 
 void forget_settled_ids(CoreContext& core, ChannelState& channel, const Settle& command) {

@@ -21,6 +21,10 @@ namespace lvt::broker {
 void hold_id(
     ChannelState& channel, ConsumerSlot slot, DeliveryIndex index, const QueueEntry& queue,
     const Message& message);
+/// Remembers the ID that a delivery without acknowledgement frees.
+void free_id(
+    CoreContext& core, const ChannelState& channel, const QueueEntry& queue,
+    const Message& message);
 void forget_settled_ids(CoreContext& core, ChannelState& channel, const Settle& command);
 /// Must be called before the slot gets a new consumer.
 void forget_ids_of_slot(ChannelState& channel, ConsumerSlot slot);

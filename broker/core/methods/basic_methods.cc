@@ -454,6 +454,7 @@ void BasicMethods::deliver_to_get(ChannelState& channel, Queue& queue, bool no_a
     channel.session->take_out(*entry.message);
     const std::uint64_t ordinal = channel.next_ordinal++;
     if (no_ack) {
+        free_id(core_, channel, queue.entry, *entry.message);
         core_.settle(queue, entry.seq, *entry.message);
         if (queue.persistent) channel.last_ticket = core_.commits.ticket();
     } else {

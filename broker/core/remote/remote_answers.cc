@@ -63,12 +63,14 @@ Result<void> RemoteAnswers::handle(RemoteNode& peer, Deliver& item) {
         return {};
     }
     SessionState& session = *channel->session;
+    const QueueEntry* const queue =
+        consumer ? core_.topology.find_entry(consumer->source) : nullptr;
+    if (queue && item.no_ack) free_id(core_, *channel, *queue, *item.message);
     if (consumer && !item.no_ack) {
         item.index += consumer->first;
         consumer->next = item.index + 1;
         if (consumer->stream) note_stream_delivery(*consumer, item);
-        if (const QueueEntry* const queue = core_.topology.find_entry(consumer->source))
-            hold_id(*channel, item.slot, item.index, *queue, *item.message);
+        if (queue) hold_id(*channel, item.slot, item.index, *queue, *item.message);
     }
     stub->outstanding += bytes;
     session.delivery_credit.take(bytes);
@@ -108,12 +110,13 @@ Result<void> RemoteAnswers::handle(RemoteNode& peer, StreamStart& item) {
 Result<void> RemoteAnswers::handle(RemoteNode& peer, GotMessage& item) {
     ChannelState* const channel = client_of(peer, item.session, item.channel);
     if (!channel || channel->remote->asked != &peer) return {};
+    const QueueEntry* const queue = core_.topology.find_entry(channel->remote->asked_queue);
+    if (queue && item.no_ack) free_id(core_, *channel, *queue, *item.message);
     if (!item.no_ack) {
         const DeliveryIndex index = channel->gets.skip();
         channel->remote->gets[index] = {&peer, item.index, channel->remote->asked_queue};
         item.index = index;
-        if (const QueueEntry* const queue = core_.topology.find_entry(channel->remote->asked_queue))
-            hold_id(*channel, 0, index, *queue, *item.message);
+        if (queue) hold_id(*channel, 0, index, *queue, *item.message);
     }
     channel->remote->asked = nullptr;
     item.session = channel->session->id;

@@ -203,6 +203,24 @@ TEST_P(DeduplicatedMovesTest, ASuccessorThatWaitsForTheNextLeaderSurvives) {
     EXPECT_EQ(take_q(nodes.client(1)), IdList{"next"});
 }
 
+TEST_P(DeduplicatedMovesTest, ASuccessorOfADeliveryWithoutAcknowledgementSurvivesAFailover) {
+    upgrade();
+    declare_q(nodes.client(0), deduplicating());
+    for (const bool consumes : {false, true}) {
+        const std::size_t leader = leader_of("q", 1);
+        const std::size_t follower = (leader + 1) % 3;
+        publish_at(follower, {"job"});
+        SimClient& worker = confirming_client(nodes.node(follower));
+        if (consumes) worker.consume(1, "q", true);
+        ASSERT_EQ(consumes ? worker.take_bodies() : take_q(worker), IdList{"job"});
+        nodes.crash(leader);
+        send_job(worker, "job", "next");
+        fail_over(leader);
+        const IdList got = consumes ? bodies(deliveries(worker)) : take_q(nodes.client(follower));
+        EXPECT_EQ(std::ranges::count(got, "next"), 1) << consumes;
+    }
+}
+
 TEST_P(DeduplicatedMovesTest, ALeaderThatIsStoppingKeepsSuccessorsAndDropsOtherRepeats) {
     upgrade();
     declare_q(nodes.client(0), deduplicating());
