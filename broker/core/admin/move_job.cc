@@ -60,6 +60,11 @@ bool MoveJob::step(Queue& queue) {
         leave_rest(queue);
         return true;
     }
+    // The next leader would have the originals of the messages that move now.
+    if (core_.stopping && !std::exchange(has_examined_all_, true)) {
+        leave("the queue's node is stopping");
+        leave_rest(queue);
+    }
     if (!has_examined_all_)
         has_examined_all_ =
             request_.positions.empty() ? step_in_order(queue) : step_by_position(queue);

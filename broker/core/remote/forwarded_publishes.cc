@@ -95,6 +95,7 @@ bool ForwardedPublishes::refuses_import(
         Queue* const queue = core_.topology.find_queue(uid);
         return queue && enqueuer_.is_full(*queue, message);
     };
+    if ((import->channel & kSingleImport) != 0) return std::ranges::any_of(uids, is_full);
     if (std::ranges::any_of(uids, is_full)) peer.refused_imports.insert(import->channel);
     return peer.refused_imports.contains(import->channel);
 }

@@ -14,6 +14,9 @@ namespace lvt::broker {
 
 class Enqueuer;
 
+/// With this bit in PeerImport::channel, a rejection does not extend to later publishes.
+inline constexpr std::uint64_t kSingleImport = std::uint64_t{1} << 63;
+
 class ForwardedPublishes {
 public:
     ForwardedPublishes(

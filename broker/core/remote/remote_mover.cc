@@ -92,6 +92,11 @@ void RemoteMover::send_move(RemoteNode& peer, RemoteMove move) {
         move.refused = true;
         return settle_move(move);
     }
+    // A rejected message returns to its source, so its target must not dead-letter it too.
+    const QueueEntry* const target = core_.topology.find_entry(move.queues.front());
+    if (can_return && target && target->settings.overflow == Overflow::reject_publish_dlx &&
+        knows<PeerImport>(peer))
+        tell(peer, PeerImport{kSingleImport | peer.published});
     peer.outgoing.queues = move.queues;
     send_publish(peer, move.copy, true);
     peer.awaited.push_back({peer.published, std::move(move)});

@@ -345,6 +345,21 @@ TEST_P(RemoteLoss, WhatIsSentToAFullQueueElsewhereComesBack) {
     EXPECT_EQ(home.take_bodies(), numbers(2, 3));
 }
 
+TEST_P(RemoteLoss, AFullQueueElsewhereDoesNotDeadLetterAMovedMessageThatComesBack) {
+    SimClient& home = cluster.client(0);
+    amqp::Table full;
+    full.add_long("x-max-length", 2).add_string("x-overflow", "reject-publish-dlx");
+    full.add_string("x-dead-letter-exchange", "").add_string("x-dead-letter-routing-key", "q");
+    declare(cluster.client(1), "small", full);
+    declare(home, "q", {});
+    publish_numbers(home, "q", 0, 5);
+    cluster.run();
+    const MoveMessages request{.vhost = "/", .queue = "q", .target = "small"};
+    EXPECT_EQ(cluster.node(0).administer(request).count, 2u);
+    home.consume(1, "q", true);
+    EXPECT_EQ(home.take_bodies(), numbers(2, 3));
+}
+
 TEST_P(RemoteLoss, NonsenseEndsTheStream) {
     SimClient& home = cluster.client(0);
     SimClient& away = cluster.client(1);
