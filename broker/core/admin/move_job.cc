@@ -17,6 +17,8 @@ namespace {
 
 constexpr const char* kGone = "some are not in the queue any more";
 constexpr std::uint64_t kMovingBytesMax = 2 * 1024 * 1024;
+/// A copy takes its space long before its original frees any, so a disk alarm ends a long move.
+constexpr std::uint64_t kMovedInAlarmBytesMax = 8 * 1024 * 1024;
 
 bool is_cold(const Queue& queue, Seq seq) {
     const ColdRange& cold = queue.order.cold();
@@ -53,22 +55,24 @@ bool MoveJob::step(Queue& queue) {
         const QueueEntry* const target = core_.topology.find_entry(*progress_->rejecting.begin());
         leave(target ? fmt::format("queue '{}' is full", target->name) : "a target was deleted");
     }
-    if (is_stalled()) {
-        // The messages in transit count as moved, because they arrive when their target is back.
-        if (has_examined_all_) return true;
-        leave("the node of a target does not reply");
+    if (const char* const obstacle = has_examined_all_ ? nullptr : find_obstacle()) {
+        reason_ = obstacle;
         leave_rest(queue);
-        return true;
+        has_examined_all_ = true;
     }
-    // The next leader would have the originals of the messages that move now.
-    if (core_.stopping && !std::exchange(has_examined_all_, true)) {
-        leave("the queue's node is stopping");
-        leave_rest(queue);
-    }
+    // The messages in transit count as moved, because they arrive when their target is back.
+    if (is_stalled()) return true;
     if (!has_examined_all_)
         has_examined_all_ =
             request_.positions.empty() ? step_in_order(queue) : step_by_position(queue);
     return has_examined_all_ && progress_->bytes_in_transit == 0 && progress_->returned == 0;
+}
+
+const char* MoveJob::find_obstacle() const {
+    if (is_stalled()) return "the node of a target does not reply";
+    // The next leader would have the originals of the messages that move now.
+    if (core_.stopping) return "the queue's node is stopping";
+    return bytes_in_alarm_ >= kMovedInAlarmBytesMax ? "a node is low on disk" : nullptr;
 }
 
 bool MoveJob::is_waiting() const {
@@ -90,7 +94,7 @@ bool MoveJob::is_stalled() const {
 
 /// A target's check for space may run the source, which may then begin a read of its own.
 bool MoveJob::must_pause(const Queue& queue) const {
-    return work_.is_over() || is_waiting() || queue.reading || queue.loading;
+    return work_.is_over() || is_waiting() || find_obstacle() || queue.reading || queue.loading;
 }
 
 void MoveJob::leave_rest(const Queue& queue) {
@@ -196,10 +200,10 @@ bool MoveJob::move(Queue& queue, const QueuedMessage& entry) {
     const QueuedMessage taken = *queue.order.take_ahead(entry, recount);
     queue.persistents.add(recount);
     ++moved_;
-    if (to.queue)
-        letters_.send(queue, taken, copy, *to.queue, progress_);
-    else
-        core_.settle(queue, taken.seq, message);
+    if (!to.queue) return core_.settle(queue, taken.seq, message), true;
+    core_.output.grown_bytes += copy->charge();
+    if (core_.alarm.disk) bytes_in_alarm_ += copy->charge();
+    letters_.send(queue, taken, copy, *to.queue, progress_);
     return true;
 }
 

@@ -37,7 +37,9 @@ private:
     bool must_pause(const Queue& queue) const;
     /// Returns true if the messages in transit have had no answer for too long.
     bool is_stalled() const;
-    /// Ends the job without examining the remaining messages.
+    /// Returns why the job must end early, or null.
+    const char* find_obstacle() const;
+    /// Counts the remaining messages as left, without examining them.
     void leave_rest(const Queue& queue);
     /// Loads the part from the store or the scratch file.
     void load(Queue& queue, const AbsentPart& part);
@@ -65,6 +67,8 @@ private:
     std::set<storage::PageId> searched_;
     TurnWork work_;
     const std::shared_ptr<MoveProgress> progress_ = std::make_shared<MoveProgress>();
+    /// The job has copied this much during disk alarms.
+    std::uint64_t bytes_in_alarm_ = 0;
     std::uint64_t moved_ = 0;
     std::uint64_t left_ = 0;
     /// The first reason for which a message was left in the queue.

@@ -306,6 +306,18 @@ TEST_P(QueueOperations, AMoveWaitsForTheDisk) {
     EXPECT_EQ(ready("to"), 150u);
 }
 
+TEST_P(QueueOperations, ADiskAlarmEndsALongMoveButNotADrop) {
+    declare("from");
+    declare("to");
+    fill("from", 200, 100'000);
+    broker_.core().on_alarm({.disk = true}, broker_.clock().now());
+    const AdminReply reply = move("from", To::queue, "to");
+    EXPECT_EQ(reply.text, "a node is low on disk");
+    EXPECT_EQ(std::pair(reply.count, reply.left), std::pair(ready("to"), ready("from")));
+    EXPECT_GT(reply.left, 100u);
+    EXPECT_EQ(move("from", To::nowhere).count, reply.left);
+}
+
 TEST_P(QueueOperations, StaysWhereTheTargetIsFullMissingOrForbidden) {
     amqp::Table arguments;
     arguments.add_long("x-max-length", 2).add_string("x-overflow", "reject-publish");
