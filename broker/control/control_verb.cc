@@ -60,11 +60,11 @@ void ControlRequest::ask_members(
     node.members.ask(InquiryKind::control, question, std::nullopt, std::move(then));
 }
 
-bool ControlRequest::forward_to_owner(std::function<void()> otherwise) const {
+bool ControlRequest::forward_to_owner(std::function<void()> otherwise, bool may_take_long) const {
     const QueueEntry* const entry = queue();
     if (!node.members.ask || flag("local") || !entry || node.members.is_here(*entry)) return false;
-    node.members.ask(
-        InquiryKind::control,
+    const auto& ask = may_take_long ? node.members.ask_and_wait : node.members.ask;
+    ask(InquiryKind::control,
         json::serialize(json::object{{"verb", verb}, {"args", args}}),
         entry->server,
         [*this, otherwise = std::move(otherwise)](const std::vector<MemberSaid>& replies) {
@@ -98,7 +98,9 @@ void VerbTable::run(std::string verb, json::object args, ControlHandler::Done do
     const auto row = verbs_.find(request.verb);
     if (row == verbs_.end())
         return request.fail(fmt::format("unknown verb '{}'", request.verb), kExitUsage);
-    if (has(request.verb, ControlVerb::at_owner) && request.forward_to_owner()) return;
+    if (has(request.verb, ControlVerb::at_owner) &&
+        request.forward_to_owner(nullptr, has(request.verb, ControlVerb::long_at_owner)))
+        return;
     row->second.handler(request);
 }
 

@@ -78,7 +78,8 @@ struct ControlRequest {
     /// Lets the leader or owner of queue() reply. Returns false if the queue is here or unknown, or
     /// if another member has forwarded the request. If the queue's node is down, `otherwise` is
     /// called; if it is null, the request fails.
-    bool forward_to_owner(std::function<void()> otherwise = nullptr) const;
+    bool forward_to_owner(
+        std::function<void()> otherwise = nullptr, bool may_take_long = false) const;
 };
 
 struct ControlVerb {
@@ -87,6 +88,8 @@ struct ControlVerb {
         for_members = 1,
         /// The leader or owner of the request's queue handles the verb.
         at_owner = 2 | for_members,
+        /// That node may need any time for it.
+        long_at_owner = 32 | at_owner,
         /// The verb needs a data directory.
         not_for_test_brokers = 4,
         /// The verb may end or restart the node, which an embedded broker leaves to its program.

@@ -68,8 +68,8 @@ void pause_queue(bool paused, const ControlRequest& request) {
 ControlVerbs message_control_verbs() {
     return {
         {"peek_messages", peek_messages, ControlVerb::at_owner},
-        {"move_messages", move_messages, ControlVerb::at_owner},
-        {"retry_messages", move_messages, ControlVerb::at_owner},
+        {"move_messages", move_messages, ControlVerb::long_at_owner},
+        {"retry_messages", move_messages, ControlVerb::long_at_owner},
         {"pause_queue", std::bind_front(pause_queue, true), ControlVerb::at_owner},
         {"resume_queue", std::bind_front(pause_queue, false), ControlVerb::at_owner}};
 }

@@ -240,6 +240,7 @@ void ClusterMember::abandon_peers() {
 
 Members ClusterMember::members() const {
     const auto ask = [this](
+                         bool may_take_long,
                          InquiryKind kind,
                          std::string question,
                          std::optional<cluster::NodeId>
@@ -254,9 +255,10 @@ Members ClusterMember::members() const {
             }
             thread_.loop().post([done, replies] { done(std::move(*replies)); });
         };
-        server_->ask(static_cast<std::uint8_t>(kind), std::move(question), only, collect);
+        server_->ask(
+            static_cast<std::uint8_t>(kind), std::move(question), only, collect, may_take_long);
     };
-    return {server_->node().id, ask};
+    return {server_->node().id, std::bind_front(ask, false), std::bind_front(ask, true)};
 }
 
 void ClusterMember::on_question(

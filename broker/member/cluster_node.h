@@ -59,7 +59,7 @@ public:
     // cluster_streams.cc
     void ask(
         std::uint8_t kind, const std::string& text, std::optional<cluster::NodeId> only,
-        Answers done);
+        Answers done, bool may_take_long);
 
     // cluster_node_operate.cc: ClusterServer's
     void forget(const std::string& node, Done done);

@@ -38,9 +38,10 @@ void ClusterServer::send_to_groups(std::vector<GroupMessage> messages) {
     node_->send_to_groups(std::move(messages));
 }
 void ClusterServer::ask(
-    std::uint8_t kind, std::string text, std::optional<cluster::NodeId> only, Answers done) {
-    node_->post([node = node_.get(), kind, text = std::move(text), only, done = std::move(done)] {
-        node->ask(kind, text, only, done);
+    std::uint8_t kind, std::string text, std::optional<cluster::NodeId> only, Answers done,
+    bool may_take_long) {
+    node_->post([=, node = node_.get(), text = std::move(text), done = std::move(done)] {
+        node->ask(kind, text, only, done, may_take_long);
     });
 }
 void ClusterServer::end_stream(cluster::NodeId peer, std::uint64_t stream, std::string reason) {

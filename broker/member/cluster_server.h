@@ -171,7 +171,8 @@ public:
     /// Any thread: asks all other members, or `only` that one. `done` is called once, on the cluster's thread, when all have answered or
     /// are known not to; not at all where the cluster is stopped before.
     void ask(
-        std::uint8_t kind, std::string text, std::optional<cluster::NodeId> only, Answers done);
+        std::uint8_t kind, std::string text, std::optional<cluster::NodeId> only, Answers done,
+        bool may_take_long);
     /// Any thread: what came on it makes no sense.
     void end_stream(cluster::NodeId peer, std::uint64_t stream, std::string reason);
     /// Any thread: the node unregisters from its discovery service while the rest of the broker stops.

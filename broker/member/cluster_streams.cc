@@ -123,7 +123,8 @@ struct Gathering {
 }  // namespace
 
 void ClusterServer::Node::ask(
-    std::uint8_t kind, const std::string& text, std::optional<cluster::NodeId> only, Answers done) {
+    std::uint8_t kind, const std::string& text, std::optional<cluster::NodeId> only, Answers done,
+    bool may_take_long) {
     auto gathering = std::make_shared<Gathering>();
     gathering->done = std::move(done);
     std::vector<cluster::Peer> running;
@@ -143,8 +144,7 @@ void ClusterServer::Node::ask(
                 member->answer = std::move(answer);
             if (--gathering->awaited == 0) gathering->done(std::move(gathering->answers));
         };
-        // A request that is forwarded to one node takes as long as it would there.
-        inquiries_->ask(now_ms(), peer, kind, text, gather, only.has_value());
+        inquiries_->ask(now_ms(), peer, kind, text, gather, may_take_long);
     }
     // Who is silent is noticed in time.
     serve();

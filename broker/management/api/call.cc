@@ -139,12 +139,14 @@ void Call::list(std::vector<json::object> rows, std::optional<MemberArrays> othe
     });
 }
 
-void Call::ask_members(std::optional<cluster::NodeId> only, Members::Done done) {
+void Call::ask_members(
+    std::optional<cluster::NodeId> only, Members::Done done, bool may_take_long) {
     MemberRequest question =
         question_of(visitor, request.verb, request.target.substr(api.options.path_prefix.size()));
     question.reason = request.header("x-reason");
     question.body = body;
-    api.members.ask(InquiryKind::http, encode(question), only, std::move(done));
+    const auto& ask = may_take_long ? api.members.ask_and_wait : api.members.ask;
+    ask(InquiryKind::http, encode(question), only, std::move(done));
 }
 
 void Call::ask_for_rows(std::string target, Members::Done done, bool with_samples) const {

@@ -75,7 +75,8 @@ public:
     /// Others are asked too.
     bool is_of_all() const { return api.members.ask && !for_member; }
     /// Asks all other members the same in the visitor's name, or `only` that one. is_of_all().
-    void ask_members(std::optional<cluster::NodeId> only, Members::Done done);
+    void ask_members(
+        std::optional<cluster::NodeId> only, Members::Done done, bool may_take_long = false);
     /// Asks all other members for the rows of `target`, with the samples that this request asks for.
     void ask_for_rows(std::string target, Members::Done done, bool with_samples = true) const;
 

@@ -28,7 +28,7 @@ constexpr std::uint64_t kPeekedMax = 1000;
 constexpr std::size_t kPositionsMax = 10'000;
 
 /// Returns false if the request was rejected, or forwarded to the queue's node.
-bool is_for_here(const CallPtr& call, Right right) {
+bool is_for_here(const CallPtr& call, Right right, bool may_take_long = false) {
     const QueueEntry* const queue = call->find_vhost()->find_queue(call->names[1]);
     if (!queue) return call->not_found(), false;
     const bool hides_events = right == Right::read && !call->visitor.monitor &&
@@ -50,11 +50,12 @@ bool is_for_here(const CallPtr& call, Right right) {
         return false;
     }
     if (call->api.members.is_here(*queue) || !call->is_of_all()) return true;
-    call->ask_members(queue->server, [call](std::vector<MemberSaid> replies) {
+    const auto pass_on = [call](std::vector<MemberSaid> replies) {
         if (replies.empty() || !replies.front().told)
             return call->fail(503, "service_unavailable", "the queue's node is down");
         call->pass_on(std::move(*replies.front().told));
-    });
+    };
+    call->ask_members(queue->server, pass_on, may_take_long);
     return false;
 }
 
@@ -169,7 +170,7 @@ bool read_positions(const CallPtr& call, MoveMessages& out) {
 }
 
 void move(const CallPtr& call) {
-    if (!is_for_here(call, Right::read)) return;
+    if (!is_for_here(call, Right::read, /*may_take_long=*/true)) return;
     MoveMessages request;
     request.vhost = call->vhost;
     request.queue = call->names[1];

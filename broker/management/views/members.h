@@ -50,6 +50,8 @@ struct Members {
     std::function<void(
         InquiryKind kind, std::string question, std::optional<cluster::NodeId> only, Done done)>
         ask;
+    /// Works like `ask`, but waits as long as the other node is alive. A long move needs that.
+    decltype(ask) ask_and_wait = {};
 
     bool is_here(const QueueEntry& queue) const {
         return queue.home.value() == 0 || queue.server == self;

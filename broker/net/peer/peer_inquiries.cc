@@ -36,6 +36,8 @@ void PeerInquiries::ask(
     bool may_take_long) {
     if (asked_of_[to.id] >= kAskedMax || text.size() > cluster::kQuestionBytesMax)
         return done(std::nullopt);
+    // Requests that never end must leave room for listings.
+    may_take_long = may_take_long && asked_of_[to.id] < kAskedMax / 2;
     Asked asked{to.id, now_ms + (may_take_long ? kLongTimeoutMs : kPatienceMs), std::move(done)};
     if (may_take_long) asked.probe_ms = now_ms + kInquiryProbeDelayMs;
     send(line_to(to), kind, text, std::move(asked));
