@@ -125,7 +125,14 @@ void CommitBuilder::settle_page(Queue& queue, const QueuePage& page, Millisecond
 void CommitBuilder::settle_cold(Queue& queue, Milliseconds deadline) {
     const ColdRange& cold = queue.order.cold();
     if (!cold.active()) return;
-    queue.changes.settle_run({cold.from, cold.to - cold.from});
+    // A message that is on its way to another queue is not ready, and may come back.
+    Seq from = cold.from;
+    for (Seq seq = from; queue.in_transit > 0 && seq < cold.to; ++seq) {
+        if (!queue.order.is_taken_ahead(seq)) continue;
+        if (from < seq) queue.changes.settle_run({from, seq - from});
+        from = seq + 1;
+    }
+    if (from < cold.to) queue.changes.settle_run({from, cold.to - from});
     queue.persistents.remove(cold.count, cold.bytes, cold.body_bytes);
     add_dirty(queue, deadline);
 }

@@ -271,6 +271,27 @@ TEST_P(LargeRemoteLoss, AMoveWaitsForItsTargetAndEndsIfThatDoesNotReply) {
     EXPECT_EQ(cluster.node(1).queue("target").messages_ready, reply.count);
 }
 
+TEST_P(LargeRemoteLoss, APurgeSparesAStoredMessageThatIsBeingMoved) {
+    SimClient& home = cluster.client(0);
+    cluster.client(1).declare_queue(1, "target");
+    declare(home, "q", {});
+    for (int i = 0; i < 60; ++i) home.publish(1, "", "q", Bytes(100'000, 'x'));
+    cluster.advance(Milliseconds(500));
+    cluster.stop(0);
+    cluster.join(0, 1);
+    SimClient& client = cluster.client(0);
+    cluster.stall(0, 1);
+    MoveMessages request{.vhost = "/", .queue = "q", .target = "target"};
+    request.positions = {50};
+    cluster.node(0).begin(request);
+    cluster.run();
+    EXPECT_EQ(
+        client.call<amqp::QueuePurgeOk>(1, amqp::QueuePurge{.queue = "q"}).message_count, 59u);
+    cluster.advance(Milliseconds(500));
+    cluster.crash(0);
+    EXPECT_EQ(cluster.node(0).queue("q").messages_ready, 1u);
+}
+
 TEST_P(RemoteLoss, AnAbsentNodeDoesNotStopTheDeadLettersForOtherQueues) {
     SimClient& home = cluster.client(0);
     cluster.client(1).declare_queue(1, "away");
