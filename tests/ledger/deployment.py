@@ -56,6 +56,7 @@ def ctl(node, *words):
                           capture_output=True, text=True)
     if done.returncode != 0:
         raise Refused(f"{words[0]}: {done.returncode} {done.stdout}{done.stderr}")
+    return done.stdout
 
 
 def eventually(condition, what):

@@ -4,7 +4,8 @@ import signal
 import time
 
 import released
-from deployment import Deployment, api, ctl, eventually
+from backups import Copy
+from deployment import api, ctl, eventually
 from leveret_broker import LEVERET
 
 # This outlasts the election of a new leader.
@@ -142,31 +143,12 @@ class Backup(Event):
                 self.back_up(victim)
 
     def back_up(self, victim):
-        scenario = self.scenario
-        copy = scenario.add_deployment(Deployment(scenario.directory / f"copy-{len(self.copies)}"))
-        began_at = scenario.ledger.now()
-        ctl(victim, "backup", copy.nodes[0].data)
-        self.copies.append((copy, began_at, scenario.ledger.now()))
+        self.copies.append(Copy(self.scenario, self.scenario.ledgers))
+        self.copies[-1].take(victim)
 
     def check(self):
-        for copy, began_at, ended_at in self.copies:
-            # An isolated broker runs no links.
-            copy.nodes[0].binary = self.scenario.directory / "isolated"
-            copy.nodes[0].binary.write_text(f'#!/bin/sh\nexec "{LEVERET}" "$@" --isolated\n')
-            copy.nodes[0].binary.chmod(0o755)
-            copy.start()
-            self.scenario.ledger.check_backup(began_at, ended_at, self.contents(copy))
-            copy.close()
-
-    @staticmethod
-    def contents(copy):
-        """Messages that are delayed, or that expire into another queue, take some rounds."""
-        bodies, quiet_since = set(), time.monotonic()
-        while time.monotonic() < quiet_since + 1.5:
-            if found := copy.sweep().keys() - bodies:
-                bodies, quiet_since = bodies | found, time.monotonic()
-            time.sleep(0.1)
-        return bodies
+        for copy in self.copies:
+            copy.check()
 
 
 class Alarm(Event):

@@ -82,6 +82,20 @@ class Ledger:
         self._clock = itertools.count(1)
         self._events = []
         self._last_in_order = {}
+        self._queue, self._split_queues = None, set()
+
+    def split_off(self, queue, promises):
+        """Returns a ledger for that queue alone, which shares the clock, events and faults."""
+        other = Ledger(promises)
+        other.faults, other._clock, other._events = self.faults, self._clock, self._events
+        other._queue = queue
+        self._split_queues.add(queue)
+        return other
+
+    def own_part(self, found):
+        """`found` has the queue of each body. Returns the items that this ledger accounts for."""
+        return {body: queue for body, queue in found.items()
+                if self._queue in (None, queue) and queue not in self._split_queues}
 
     def now(self):
         return next(self._clock)

@@ -3,6 +3,7 @@
 import functools
 import itertools
 
+from backlogs import BACKLOGS
 from events import EVENTS
 from movers import MOVERS, RoundTrip
 from queues import KINDS, PLACES, RULES
@@ -11,7 +12,7 @@ from ways_out import WAYS_OUT
 
 # The first row of each table is its simplest.
 TABLES = {"in": WAYS_IN, "out": WAYS_OUT, "queue": KINDS, "place": PLACES, "rule": RULES,
-          "mover": MOVERS, "event": EVENTS}
+          "backlog": BACKLOGS, "mover": MOVERS, "event": EVENTS}
 SIMPLEST = {table: next(iter(rows)) for table, rows in TABLES.items()}
 MQTT = ("mqtt-qos1", "mqtt-qos2")
 DEDUPLICATING = ("deduplicating", "one-at-a-time")

@@ -5,6 +5,7 @@ import contextlib
 import random
 import time
 
+from backlogs import BACKLOGS
 from clients import Consumer, Publisher
 from deployment import Deployment, Refused, api, eventually
 from events import EVENTS
@@ -45,6 +46,8 @@ class Scenario:
         self.publisher = Publisher(way_in(), nodes, self.ledger, self.random)
         self.consumer = Consumer(way_out(self.last, plan["queue"] == "stream"), nodes, self.ledger)
         self.consumer.way.place = self.place
+        self.backlog = BACKLOGS[plan["backlog"]](self)
+        self.ledgers, self.consumers = [self.ledger], [self.consumer]
         self.is_under_way = lambda: self.consumer.received
 
     def promises(self, way_in, way_out):
@@ -112,7 +115,7 @@ class Scenario:
         except (AssertionError, Refused, RuntimeError, OSError) as failure:
             self.ledger.faults.append(f"the scenario cannot go on: {failure}"[:2000])
         finally:
-            threads = [self.publisher, self.consumer, *self.mover.threads]
+            threads = [self.publisher, *self.consumers, *self.mover.threads]
             if self.ledger.faults:
                 self.ledger.faults += [f"the last failure of the {type(one).__name__.lower()}: "
                                        f"{one.failures[-1]}" for one in threads if one.failures]
@@ -128,6 +131,7 @@ class Scenario:
         self.event.prepare(self.deployment)
         self.deployment.start()
         self.declare_last_queue()
+        self.backlog.prepare()
         RULES[self.plan["rule"]](self)
         self.publisher.target = self.mover.prepare()
         self.publisher.sends_duplicates = self.is_deduplicated
@@ -154,6 +158,7 @@ class Scenario:
         self.consumer.hurries = True
         self.await_confirms()
         self.publisher.stop()
+        self.backlog.after_event()
         return is_exercised
 
     def is_drained(self):
@@ -161,11 +166,17 @@ class Scenario:
             return all(length == 0 for deployment in self.deployments if deployment.nodes[0].broker
                        for length in deployment.lengths().values())
 
+    def received(self):
+        return sum(consumer.received for consumer in self.consumers)
+
+    def outstanding(self):
+        return sum(len(ledger.outstanding()) for ledger in self.ledgers)
+
     def finish(self):
         ledger, received, quiet_since = self.ledger, -1, 0
-        while not (len(ledger.outstanding()) <= ledger.in_doubt and self.is_drained()):
-            if received != self.consumer.received:
-                received, quiet_since = self.consumer.received, time.monotonic()
+        while not (self.outstanding() <= ledger.in_doubt and self.is_drained()):
+            if received != self.received():
+                received, quiet_since = self.received(), time.monotonic()
             if ledger.faults or time.monotonic() > quiet_since + self.quiet_s:
                 ledger.faults += self.deployment.crashes()
                 if any(lengths := self.deployment.lengths()) and not ledger.faults:
@@ -174,13 +185,14 @@ class Scenario:
                 break
             time.sleep(0.05)
         # The queues are listed one after the other, so a message may have been between two.
-        while ledger.outstanding() and not ledger.faults and received != self.consumer.received:
-            received = self.consumer.received
+        while self.outstanding() and not ledger.faults and received != self.received():
+            received = self.received()
             time.sleep(2)
-        for thread in (*self.mover.threads, self.consumer):
+        for thread in (*self.mover.threads, *self.consumers):
             thread.stop()
         ledger.faults += [one for one in self.deployment.crashes() if one not in ledger.faults]
         if any(not fault.startswith("queue ") for fault in ledger.faults):
             return {}
         self.event.check()
-        return ledger.close(self.deployment.sweep() if ledger.outstanding() else {})
+        left = self.deployment.sweep() if self.outstanding() else {}
+        return sum((one.close(one.own_part(left)) for one in self.ledgers), collections.Counter())

@@ -95,6 +95,16 @@ class Checks(unittest.TestCase):
         ledger.check_backup(began_at, ended_at, [])
         self.finds(ledger, "message 2 is missing from the backup")
 
+    def test_a_queue_has_a_ledger_of_its_own(self):
+        ledger = Ledger(Promises())
+        other = ledger.split_off("old", Promises())
+        found = {FIRST.body: "old", SECOND.body: "new"}
+        self.assertEqual({SECOND.body: "new"}, ledger.own_part(found))
+        other.sent(FIRST)
+        other.confirmed(FIRST)
+        other.close(other.own_part(found))
+        self.finds(ledger, "message 1 is stuck")
+
 
 class Plans(unittest.TestCase):
     def test_one_round_meets_every_pair(self):
@@ -106,7 +116,7 @@ class Plans(unittest.TestCase):
 
     def test_a_plan_shrinks_to_the_rows_that_matter(self):
         plan = plans.parse("in=stomp out=sqs queue=quorum place=replicated rule=ttl mover=shovel "
-                           "event=repair".split())
+                           "backlog=old event=repair".split())
         self.assertEqual(plans.SIMPLEST | {"place": "replicated", "event": "repair"},
                          plans.shrink(plan, lambda one: one["event"] == "repair"))
 

@@ -50,6 +50,7 @@ class Acks(WayOut):
     """It closes its channel now and then, because close-ok confirms the acknowledgements."""
 
     offset = "first"
+    prefetch = PREFETCH
 
     def open(self, nodes):
         self.connection = amqp_connection(nodes[0].ports["amqp"])
@@ -59,7 +60,7 @@ class Acks(WayOut):
         self.arrived, self.acked = [], []
         self.channel = self.connection.channel()
         self.select()
-        self.channel.basic_qos(0, PREFETCH, False)
+        self.channel.basic_qos(0, self.prefetch, False)
         self.channel.basic_consume(
             self.queue, callback=self.arrived.append,
             arguments={"x-stream-offset": self.offset} if self.is_stream else None)
