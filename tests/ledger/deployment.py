@@ -99,6 +99,20 @@ class Deployment:
             node.power = durable_files.PowerCut(library, node.data, node.directory / "shadow", seed)
             node.environment |= node.power.environment
 
+    def control_syncs(self):
+        """Prepares stall_syncs(). It must follow watch_syncs()."""
+        library, switch = self.directory / "host_faults.so", self.directory / "faults"
+        subprocess.run(["gcc", "-O1", "-shared", "-fPIC", "-o", library,
+                        HERE.parent / "integration/cluster/host_faults.c"], check=True)
+        switch.write_bytes(bytes(16))
+        for node in self.nodes:
+            node.environment["LD_PRELOAD"] += f" {library}"
+            node.environment["LEVERET_FAULTS"] = str(switch)
+
+    def stall_syncs(self, stalls):
+        with (self.directory / "faults").open("r+b") as switch:
+            switch.write(bytes([stalls]))
+
     def start(self, nodes=None):
         for node in nodes or self.nodes:
             if node.power:

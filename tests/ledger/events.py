@@ -10,6 +10,8 @@ from leveret_broker import LEVERET
 
 # This outlasts the election of a new leader.
 OUTAGE_S = 2.5
+# This is long enough for the publisher and the mover to send something.
+STALL_S = 0.3
 
 
 class Event:
@@ -72,11 +74,38 @@ class PowerCut(Kill):
         deployment.watch_syncs(self.scenario.seed)
 
     def happen(self, deployment, victim):
+        self.cut(deployment)
+        deployment.start(deployment.nodes)
+
+    def cut(self, deployment):
         for node in deployment.nodes:
             node.broker.process.kill()
         for node in deployment.nodes:
             node.broker.process.wait()
             node.power.strike(torn=self.scenario.seed % 2 == 0)
+
+
+class HangAndKill(Kill):
+    """The victim hangs first, so it takes requests with it that it has never read."""
+
+    def end(self, node):
+        node.broker.process.send_signal(signal.SIGSTOP)
+        time.sleep(STALL_S)
+        super().end(node)
+
+
+class StallAndPowerCut(PowerCut):
+    """The disks stop syncing first, so whatever is confirmed too early is lost."""
+
+    def prepare(self, deployment):
+        super().prepare(deployment)
+        deployment.control_syncs()
+
+    def happen(self, deployment, victim):
+        deployment.stall_syncs(True)
+        time.sleep(STALL_S)
+        self.cut(deployment)
+        deployment.stall_syncs(False)
         deployment.start(deployment.nodes)
 
 
@@ -177,5 +206,6 @@ class ChangedPolicy(Event):
 
 
 EVENTS = {"none": Event, "stop": Stop, "rolling-restart": RollingRestart, "kill": Kill,
-          "power-cut": PowerCut, "hang": Hang, "partition": Partition, "repair": Repair,
+          "power-cut": PowerCut, "stall-and-power-cut": StallAndPowerCut, "hang": Hang,
+          "hang-and-kill": HangAndKill, "partition": Partition, "repair": Repair,
           "backup": Backup, "upgrade": Upgrade, "alarm": Alarm, "policy": ChangedPolicy}
