@@ -118,9 +118,11 @@ def complete(plan, missing, random):
 
 def shrink(plan, fails):
     """Replaces each row by the simplest of its table as long as the plan still fails."""
-    for table, row in SIMPLEST.items():
-        simpler = {**plan, table: row}
-        if simpler != plan and is_possible(simpler) and fails(simpler):
+    untried = [table for table, row in SIMPLEST.items() if plan[table] != row]
+    # Some rows can go only after another one has gone, as a cluster after its partition.
+    while tables := [one for one in untried if is_possible({**plan, one: SIMPLEST[one]})]:
+        untried.remove(tables[0])
+        if fails(simpler := {**plan, tables[0]: SIMPLEST[tables[0]]}):
             plan = simpler
     return plan
 

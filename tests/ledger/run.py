@@ -78,10 +78,21 @@ class Run:
             self.exercised |= plans.pairs_of(plan)
         text = (f"{began - self.began:5.0f} s {time.monotonic() - began:5.1f} s "
                 f"{'FAILED' if outcome.faults else 'ok'} --seed {seed} {plans.text_of(plan)}\n")
-        if outcome.faults and options.shrink:
-            plan = plans.shrink(plan, lambda one: play(one, seed, options.quiet_seconds).faults)
-            text += f"  It also fails with {plans.text_of(plan)}\n"
         print(text + summary_of(outcome.faults), end="", flush=True)
+        if outcome.faults and options.shrink:
+            print(self.shrink(plan, seed), end="", flush=True)
+
+    def shrink(self, plan, seed):
+        """Returns the simplest plan that fails, with its own faults, which may be others."""
+        texts = [f"  No simpler plan fails with --seed {seed}\n"]
+
+        def fails(simpler):
+            if faults := play(simpler, seed, self.options.quiet_seconds).faults:
+                texts.append(f"  It also fails with --seed {seed} {plans.text_of(simpler)}\n"
+                             + summary_of(faults))
+            return faults
+        plans.shrink(plan, fails)
+        return texts[-1]
 
     def report(self):
         pairs = plans.all_pairs()
@@ -101,6 +112,7 @@ def main():
     parser.add_argument("rows", nargs="*", metavar="TABLE=ROW", help="rows that every plan has")
     parser.add_argument("--seed", type=int, default=1, help="the seed of the first scenario")
     parser.add_argument("--count", type=int, help="the number of scenarios")
+    parser.add_argument("--same-seed", action="store_true", help="give each scenario that seed")
     parser.add_argument("--minutes", type=float, help="start no scenario after this time")
     parser.add_argument("--jobs", type=int, default=3, help="scenarios at a time")
     parser.add_argument("--quiet-seconds", type=float, default=QUIET_S,
@@ -118,11 +130,12 @@ def main():
     run = Run(options)
     with ThreadPoolExecutor(options.jobs) as pool:
         stream = plans.covering_plans(random.Random(options.seed), fixed)
-        numbered = zip(itertools.islice(stream, count), itertools.count(options.seed))
+        seeds = itertools.count(options.seed, 0 if options.same_seed else 1)
+        numbered = zip(itertools.islice(stream, count), seeds)
         for future in [pool.submit(run.play, plan, seed) for plan, seed in numbered]:
             future.result()
     run.report()
-    return 1 if run.counts["failed"] else 0
+    return 1 if run.counts["failed"] or not run.counts["passed"] else 0
 
 
 if __name__ == "__main__":

@@ -119,6 +119,8 @@ class Plans(unittest.TestCase):
                            "backlog=old event=repair".split())
         self.assertEqual(plans.SIMPLEST | {"place": "replicated", "event": "repair"},
                          plans.shrink(plan, lambda one: one["event"] == "repair"))
+        self.assertEqual(plans.SIMPLEST | {"mover": "shovel"},
+                         plans.shrink(plan, lambda one: one["mover"] == "shovel"))
 
 
 class Sample(unittest.TestCase):
