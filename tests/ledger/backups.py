@@ -33,6 +33,8 @@ class Copy:
         for ledger in self.ledgers:
             ledger.check_backup(self.began_at, self.ended_at, ledger.own_part(found))
         self.deployment.close()
+        # The scenario must not wait for the queues of this broker to drain.
+        self.node.broker = None
 
     def contents(self):
         """Messages that are delayed, or that expire into another queue, take some rounds."""
