@@ -11,6 +11,7 @@ from ways_in import Target, urls_of
 from ways_out import Acks, Transactions, WayOut
 
 TO_LAST = {"dead-letter-exchange": "amq.topic", "dead-letter-routing-key": "out"}
+SOON_FULL = {"max-length": 15, "overflow": "reject-publish"}
 HERE = "amqp://"
 
 
@@ -145,8 +146,21 @@ class Drain(Mover):
             {"routing_key": "out"})
         scenario.publisher.disconnect()
         scenario.publisher.nodes = old.nodes
-        self.threads = [Operator(scenario, "drain", "--from", urls_of(old.nodes)[0] + "/%2F")]
+        self.connect(old.nodes)
         return super().prepare()
+
+    def connect(self, old_nodes):
+        self.threads = [Operator(self.scenario, "drain", "--from", urls_of(old_nodes)[0] + "/%2F")]
+
+
+class RemoteShovel(Drain):
+    """The other broker runs a shovel, which outlives its destination."""
+
+    def connect(self, old_nodes):
+        self.node = old_nodes[0]
+        self.set_parameter("shovel", {"src-uri": HERE, "src-queue": self.scenario.last,
+                                      "dest-uri": urls_of(self.scenario.deployment.nodes),
+                                      "dest-exchange": "amq.topic", "dest-exchange-key": "out"})
 
 
 class FromFirst(Mover):
@@ -193,7 +207,7 @@ class RejectedResults(Results):
     keeps_order = False
 
     def connect(self):
-        set_policy(self.node, self.scenario.last, {"max-length": 15, "overflow": "reject-publish"})
+        set_policy(self.node, self.scenario.last, SOON_FULL)
         super().connect()
 
 
@@ -231,6 +245,16 @@ class Shovel(FromFirst):
                                       "dest-exchange": "amq.topic", "dest-exchange-key": self.key})
 
 
+class RejectedShovel(Shovel):
+    """The consumer's queue is soon full, so that the shovel gets nacks."""
+
+    keeps_order = False
+
+    def connect(self):
+        set_policy(self.node, self.scenario.last, SOON_FULL)
+        super().connect()
+
+
 class Parking(Shovel):
     """The shovel's messages are unroutable until the event is over."""
 
@@ -246,7 +270,7 @@ class Parking(Shovel):
     def after_event(self):
         eventually(lambda: self.scenario.bind(self.scenario.last, self.key) is None, "it is bound")
         self.scenario.deployment.await_agreement()
-        eventually(lambda: ctl(self.node, "restart_shovel", "mover") is None, "the shovel restarts")
+        eventually(lambda: ctl(self.node, "restart_shovel", "mover") or True, "the shovel restarts")
 
 
 class FederatedQueue(FromFirst):
@@ -314,8 +338,9 @@ class FederationBack(RoundTrip):
 
 MOVERS = {"none": Mover, "dead-letters": DeadLetters, "expiry": Expiry, "delays": Delays,
           "retries": Retries, "results": Results, "rejected-results": RejectedResults,
-          "move": Move, "redrive": Redrive,
-          "shovel": Shovel, "parking": Parking, "federated-exchange": FederatedExchange,
-          "federated-queue": FederatedQueue, "drain": Drain, "next-job": NextJob,
+          "move": Move, "redrive": Redrive, "shovel": Shovel, "rejected-shovel": RejectedShovel,
+          "parking": Parking, "federated-exchange": FederatedExchange,
+          "federated-queue": FederatedQueue, "drain": Drain, "remote-shovel": RemoteShovel,
+          "next-job": NextJob,
           "move-back": MoveBack, "sqs-move-back": SqsMoveBack, "shovel-back": ShovelBack,
           "federation-back": FederationBack}

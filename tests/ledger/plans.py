@@ -16,6 +16,7 @@ TABLES = {"in": WAYS_IN, "out": WAYS_OUT, "queue": KINDS, "place": PLACES, "rule
 SIMPLEST = {table: next(iter(rows)) for table, rows in TABLES.items()}
 MQTT = ("mqtt-qos1", "mqtt-qos2")
 DEDUPLICATING = ("deduplicating", "one-at-a-time")
+BETWEEN_BROKERS = ("drain", "remote-shovel")
 ROUND_TRIPS = tuple(name for name, mover in MOVERS.items() if issubclass(mover, RoundTrip))
 
 
@@ -28,12 +29,12 @@ CONFLICTS = [
     # The program that embeds the broker has one node, of this version.
     *({way: ("embedded",), **other} for way in ("in", "out") for other in (
         {"place": all_but("place", "single")}, {"event": ("upgrade",)})),
-    {"in": ("embedded",), "mover": ("drain",)},
+    {"in": ("embedded",), "mover": BETWEEN_BROKERS},
     {"event": ("partition",), "place": ("single",)},
     {"event": ("repair", "rolling-restart"), "place": ("single", "local", "remote")},
     # A backup has neither the unreplicated queues of other nodes, nor another broker's.
     {"event": ("backup",), "place": ("local", "remote")},
-    {"event": ("backup",), "mover": ("drain",)},
+    {"event": ("backup",), "mover": BETWEEN_BROKERS},
     # The last release drops moved messages whose IDs it knows.
     {"event": ("upgrade",), "queue": DEDUPLICATING, "mover": all_but("mover", "none")},
     # It also acknowledges a job whose result another node could not store.
@@ -42,6 +43,7 @@ CONFLICTS = [
     # And it acknowledges a job whose result a full queue has rejected.
     {"event": ("upgrade",), "mover": ("rejected-results",)},
     {"mover": ("rejected-results",), "queue": ("stream", "delivery-limit")},
+    {"mover": ("rejected-shovel",), "queue": ("stream",)},
     # A cache rightly takes a job's successor for a duplicate, and a full queue rejects it.
     {"mover": ("next-job",), "queue": ("deduplicating", "reject-publish")},
     {"mover": ("federation-back",), "queue": ("single-active-consumer",)},
@@ -55,10 +57,10 @@ CONFLICTS = [
     {"queue": ("single-active-consumer",), "out": ("http", "sqs")},
     {"mover": ("federated-exchange",), "in": ("sqs",)},
     # These movers have no queue that could reject the publisher's message.
-    {"queue": ("reject-publish",), "mover": ("delays", "federated-exchange", "drain")},
+    {"queue": ("reject-publish",), "mover": ("delays", "federated-exchange", *BETWEEN_BROKERS)},
     {"queue": ("reject-publish",), "mover": ("none",), "rule": ("limit",)},
     {"out": MQTT, "rule": ("deletion",)},
-    {"out": MQTT, "mover": ("none", "delays", "federated-exchange", "drain"),
+    {"out": MQTT, "mover": ("none", "delays", "federated-exchange", *BETWEEN_BROKERS),
      "queue": all_but("queue", "classic")},
 ]
 

@@ -136,6 +136,9 @@ class Sample(unittest.TestCase):
     def test_the_client_through_a_failover(self):
         self.play(3, "in=client out=client queue=deduplicating place=replicated event=kill")
 
+    def test_confirms_through_a_rolling_restart(self):
+        self.play(1, "place=replicated event=rolling-restart")
+
     def test_qos_2_through_a_rolling_restart(self):
         self.play(1, "in=mqtt-qos2 out=mqtt-qos2 place=replicated event=rolling-restart")
 
@@ -145,8 +148,26 @@ class Sample(unittest.TestCase):
     def test_a_worker_s_transactions_while_the_queue_of_its_results_is_full(self):
         self.play(1, "mover=rejected-results")
 
+    def test_confirms_while_the_disk_stalls(self):
+        self.play(1, "backlog=old event=stall-and-power-cut")
+        self.play(1, "in=transactions event=stall-and-power-cut")
+
+    def test_requests_that_another_node_never_reads(self):
+        self.play(2, "place=remote event=hang-and-kill")
+        self.play(2, "place=remote mover=expiry event=hang-and-kill")
+
+    def test_a_shovel_loses_its_destination(self):
+        self.play(1, "mover=remote-shovel event=hang-and-kill")
+
+    def test_a_backup_of_a_follower(self):
+        self.play(3, "place=replicated event=backup")
+
+    def test_a_full_queue_rejects_messages(self):
+        self.play(1, "in=mqtt-qos1 queue=reject-publish")
+        self.play(1, "mover=rejected-shovel")
+
     def test_a_backup_of_one_node(self):
-        self.play(1, "event=backup")
+        self.play(1, "backlog=old event=backup")
 
     def test_a_backup_of_expiring_messages(self):
         self.play(3, "out=transactions place=two-shards mover=expiry event=backup")
@@ -160,7 +181,7 @@ class Sample(unittest.TestCase):
 
     def test_dead_letters_through_a_repair(self):
         self.play(1, "in=transactions queue=priority place=two-shards mover=dead-letters "
-                     "event=repair")
+                     "backlog=old event=repair")
 
     def test_a_shovel_through_an_upgrade(self):
         self.play(1, "in=mqtt-qos1 out=mqtt-qos1 rule=limit mover=shovel event=upgrade")
