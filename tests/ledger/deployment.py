@@ -101,17 +101,20 @@ class Deployment:
 
     def control_syncs(self):
         """Prepares stall_syncs(). It must follow watch_syncs()."""
-        library, switch = self.directory / "host_faults.so", self.directory / "faults"
+        library = self.directory / "host_faults.so"
         subprocess.run(["gcc", "-O1", "-shared", "-fPIC", "-o", library,
                         HERE.parent / "integration/cluster/host_faults.c"], check=True)
-        switch.write_bytes(bytes(16))
         for node in self.nodes:
+            switch = node.directory / "faults"
+            switch.write_bytes(bytes(16))
             node.environment["LD_PRELOAD"] += f" {library}"
             node.environment["LEVERET_FAULTS"] = str(switch)
 
-    def stall_syncs(self, stalls):
-        with (self.directory / "faults").open("r+b") as switch:
-            switch.write(bytes([stalls]))
+    def stall_syncs(self, stalled):
+        """The syncs of these nodes hang, and those of the others go on."""
+        for node in self.nodes:
+            with (node.directory / "faults").open("r+b") as switch:
+                switch.write(bytes([node in stalled]))
 
     def start(self, nodes=None):
         for node in nodes or self.nodes:

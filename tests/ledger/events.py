@@ -102,11 +102,17 @@ class StallAndPowerCut(PowerCut):
         deployment.control_syncs()
 
     def happen(self, deployment, victim):
-        deployment.stall_syncs(True)
+        # With an odd seed, only the victim's replica is written, and the others go on without it.
+        spares = self.scenario.place.replicates and self.scenario.seed % 2 == 1
+        stalled = [node for node in deployment.nodes if not (spares and node is victim)]
+        deployment.stall_syncs(stalled)
         time.sleep(STALL_S)
         self.cut(deployment)
-        deployment.stall_syncs(False)
-        deployment.start(deployment.nodes)
+        deployment.stall_syncs([])
+        deployment.start(stalled)
+        if spares:
+            time.sleep(OUTAGE_S)
+            deployment.start([victim])
 
 
 class Repair(Kill):

@@ -152,6 +152,9 @@ class Sample(unittest.TestCase):
         self.play(1, "backlog=old event=stall-and-power-cut")
         self.play(1, "in=transactions event=stall-and-power-cut")
 
+    def test_confirms_while_the_followers_disks_stall(self):
+        self.play(1, "place=replicated event=stall-and-power-cut")
+
     def test_requests_that_another_node_never_reads(self):
         self.play(2, "place=remote event=hang-and-kill")
         self.play(2, "place=remote mover=expiry event=hang-and-kill")
