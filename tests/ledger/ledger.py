@@ -204,14 +204,16 @@ class Ledger:
         for body, queue in left.items():
             if entry := self.entry_of(body):
                 self._tell(entry, f"found in {queue} at the end")
-        missing = self.outstanding()
+        missing, faulty = self.outstanding(), set()
         for entry in missing:
             if len(missing) > self.in_doubt or not self._may_be_exempt(entry, left):
                 self._fault(entry, "is stuck" if entry.message.body in left else "is lost")
+                faulty.add(entry.message)
         repeated = sum(entry.copies > entry.sends for entry in self.entries.values())
         if self.promises.makes_few_copies and repeated > REPEATED_MAX * len(self.entries):
             self.faults.append(f"{repeated} messages have come again, although nothing has failed")
         counts = collections.Counter(
+            "missing" if entry.message in faulty else
             "removed" if entry.removed_by and not entry.first_seen_at else
             "delivered" if entry.first_seen_at else "exempt" for entry in self.entries.values())
         if not self.faults and counts["exempt"] > (1 - ACCOUNTED_MIN) * len(self.entries):

@@ -103,7 +103,8 @@ class Run:
         counts = self.counts
         print(f"{len(self.exercised)} of {len(pairs)} pairs were exercised. Messages: "
               f"{counts['delivered']} delivered, {counts['removed']} removed by a rule, "
-              f"{counts['exempt']} exempt\n{counts['passed']} passed, {counts['failed']} failed")
+              f"{counts['exempt']} exempt, {counts['missing']} lost or stuck\n"
+              f"{counts['passed']} passed, {counts['failed']} failed")
 
 
 def main():
