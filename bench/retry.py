@@ -68,7 +68,7 @@ def main() -> None:
     helpers: Any = import_module("cluster_nodes")
     # The tests' watchdog would end a long run.
     faulthandler.cancel_dump_traceback_later()
-    for binary in filter(None, (options.leveret, options.against)):
+    for binary in [options.leveret] + ([options.against] if options.against else []):
         print(binary, flush=True)
         with tempfile.TemporaryDirectory(prefix="leveret-retry-") as scratch:
             cluster = helpers.Cluster(scratch, options.nodes, hint=options.nodes,
