@@ -13,6 +13,7 @@ leveret_library(leveret_core CORE_HEADERS
     MESSAGE_PATH_SOURCES
         commit/commit_builder.cc
         commit/commit_deduplication.cc
+        commit/commit_purge.cc
         commit/waiters.cc
         context/message_counts.cc
         core_dispatch.cc

@@ -112,31 +112,6 @@ void CommitBuilder::settle(Queue& queue, Seq seq, const Message& message, Millis
     add_dirty(queue, deadline);
 }
 
-void CommitBuilder::settle_page(Queue& queue, const QueuePage& page, Milliseconds deadline) {
-    std::uint64_t count = 0;
-    for (const storage::SeqRun& run : page.persistent) {
-        queue.changes.settle_run(run);
-        count += run.count;
-    }
-    queue.persistents.remove(count, page.persistent_bytes, page.persistent_body_bytes);
-    add_dirty(queue, deadline);
-}
-
-void CommitBuilder::settle_cold(Queue& queue, Milliseconds deadline) {
-    const ColdRange& cold = queue.order.cold();
-    if (!cold.active()) return;
-    // A message that is on its way to another queue is not ready, and may come back.
-    Seq from = cold.from;
-    for (Seq seq = from; queue.in_transit > 0 && seq < cold.to; ++seq) {
-        if (!queue.order.is_taken_ahead(seq)) continue;
-        if (from < seq) queue.changes.settle_run({from, seq - from});
-        from = seq + 1;
-    }
-    if (from < cold.to) queue.changes.settle_run({from, cold.to - from});
-    queue.persistents.remove(cold.count, cold.bytes, cold.body_bytes);
-    add_dirty(queue, deadline);
-}
-
 void CommitBuilder::settle_lost(Queue& queue, storage::SeqRun run, Milliseconds deadline) {
     if (queue.duplicates) release_ids(queue, run);
     queue.changes.settle_run(run);
