@@ -60,8 +60,14 @@ bool MoveJob::step(Queue& queue) {
         leave_rest(queue);
         has_examined_all_ = true;
     }
-    // The messages in transit count as moved, because they arrive when their target is back.
-    if (is_stalled()) return true;
+    if (is_stalled()) {
+        // The source has the only copy of the messages in transit, so it must not seem empty.
+        const std::uint64_t unanswered = std::min<std::uint64_t>(moved_, queue.in_transit);
+        moved_ -= unanswered;
+        left_ += unanswered;
+        reason_ = find_obstacle();
+        return true;
+    }
     if (!has_examined_all_)
         has_examined_all_ =
             request_.positions.empty() ? step_in_order(queue) : step_by_position(queue);
