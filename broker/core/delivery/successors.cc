@@ -32,11 +32,12 @@ std::uint64_t leader_changes_of(const QueueEntry& queue) {
 
 /// Returns nothing unless the channel belongs to a client of this node.
 std::optional<HeldId> id_ending_with(
-    const ChannelState& channel, const QueueEntry& queue, const Message& message) {
+    const ChannelState& channel, const QueueEntry& queue, const Message& message,
+    bool is_from_former_leader) {
     if (channel.session->internal || caches_ids(queue.settings)) return std::nullopt;
     const std::optional<DeduplicationKey> key = MessageIds(message).key_in(queue.settings);
     if (!key) return std::nullopt;
-    return HeldId{queue.uid, *key, leader_changes_of(queue)};
+    return HeldId{queue.uid, *key, leader_changes_of(queue) - (is_from_former_leader ? 1 : 0)};
 }
 
 /// Removes from `ids` the message's ID in each queue that it can reach.
@@ -69,18 +70,18 @@ Succession take_ids(
 
 void hold_id(
     ChannelState& channel, ConsumerSlot slot, DeliveryIndex index, const QueueEntry& queue,
-    const Message& message) {
-    const std::optional<HeldId> id = id_ending_with(channel, queue, message);
+    const Message& message, bool is_from_former_leader) {
+    const std::optional<HeldId> id = id_ending_with(channel, queue, message, is_from_former_leader);
     if (!id) return;
     if (!channel.held_ids) channel.held_ids = std::make_unique<HeldIds>();
     (*channel.held_ids)[{slot, index}] = *id;
 }
 
 void free_id(
-    CoreContext& core, const ChannelState& channel, const QueueEntry& queue,
-    const Message& message) {
+    CoreContext& core, const ChannelState& channel, const QueueEntry& queue, const Message& message,
+    bool is_from_former_leader) {
     if (!queue.replicated || !queue.settings.deduplicates) return;
-    if (const auto id = id_ending_with(channel, queue, message))
+    if (const auto id = id_ending_with(channel, queue, message, is_from_former_leader))
         core.freed_ids.add(*id, core.now.monotonic);
 }
 

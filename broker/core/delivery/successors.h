@@ -20,11 +20,11 @@ namespace lvt::broker {
 /// Remembers the ID of an unacknowledged delivery, if it has one that ends with the message.
 void hold_id(
     ChannelState& channel, ConsumerSlot slot, DeliveryIndex index, const QueueEntry& queue,
-    const Message& message);
+    const Message& message, bool is_from_former_leader = false);
 /// Remembers the ID that a delivery without acknowledgement frees.
 void free_id(
-    CoreContext& core, const ChannelState& channel, const QueueEntry& queue,
-    const Message& message);
+    CoreContext& core, const ChannelState& channel, const QueueEntry& queue, const Message& message,
+    bool is_from_former_leader = false);
 void forget_settled_ids(CoreContext& core, ChannelState& channel, const Settle& command);
 /// Must be called before the slot gets a new consumer.
 void forget_ids_of_slot(ChannelState& channel, ConsumerSlot slot);

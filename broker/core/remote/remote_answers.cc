@@ -111,12 +111,13 @@ Result<void> RemoteAnswers::handle(RemoteNode& peer, GotMessage& item) {
     ChannelState* const channel = client_of(peer, item.session, item.channel);
     if (!channel || channel->remote->asked != &peer) return {};
     const QueueEntry* const queue = core_.topology.find_entry(channel->remote->asked_queue);
-    if (queue && item.no_ack) free_id(core_, *channel, *queue, *item.message);
+    const bool is_late = queue && queue->replicated && queue->server != peer.id;
+    if (queue && item.no_ack) free_id(core_, *channel, *queue, *item.message, is_late);
     if (!item.no_ack) {
         const DeliveryIndex index = channel->gets.skip();
         channel->remote->gets[index] = {&peer, item.index, channel->remote->asked_queue};
         item.index = index;
-        if (queue) hold_id(*channel, 0, index, *queue, *item.message);
+        if (queue) hold_id(*channel, 0, index, *queue, *item.message, is_late);
     }
     channel->remote->asked = nullptr;
     item.session = channel->session->id;

@@ -221,6 +221,27 @@ TEST_P(DeduplicatedMovesTest, ASuccessorOfADeliveryWithoutAcknowledgementSurvive
     }
 }
 
+TEST_P(DeduplicatedMovesTest, ASuccessorSurvivesIfTheFormerLeadersDeliveryComesLate) {
+    upgrade();
+    declare_q(nodes.client(0), deduplicating());
+    declare_q(nodes.client(0), {}, false, "other");
+    publish_at(1, {"job"});
+    SimClient& worker = confirming_client(nodes.node(1));
+    // The other queue keeps the worker's session at node 0 open.
+    EXPECT_FALSE(worker.get(1, "other"));
+    nodes.stall(0, 1);
+    worker.send(1, amqp::BasicGet{.queue = "q"});
+    nodes.advance(Milliseconds{100});
+    nodes.node(0).begin(HandOverShard{entry_at(0, "q").home, cluster::NodeId(3)});
+    nodes.advance(Milliseconds{1000});
+    ASSERT_EQ(leader_of("q", 1), 2u);
+    nodes.unstall_all();
+    worker.ack(1, worker.expect<amqp::BasicGetOk>().delivery_tag);
+    send_job(worker, "job", "next");
+    nodes.advance(Milliseconds{1000});
+    EXPECT_EQ(take_q(nodes.client(1)), IdList{"next"});
+}
+
 TEST_P(DeduplicatedMovesTest, ALeaderThatIsStoppingKeepsSuccessorsAndDropsOtherRepeats) {
     upgrade();
     declare_q(nodes.client(0), deduplicating());
