@@ -40,7 +40,7 @@ public:
     /// group in a cluster. Then `answer(ChannelState&)` replies to the client. An error from it
     /// fails the channel.
     template <class M, class Answer>
-    Done make(ChannelState& channel, MetadataCommand command, Answer answer);
+    Done make(ChannelState& channel, MetadataCommand command, const Answer& answer);
     /// Makes several changes in the same way, without checking the lengths of their names.
     template <class M, class Answer>
     Done make_all(ChannelState& channel, const ChangeDefinitions& request, Answer answer);
@@ -93,14 +93,14 @@ private:
 };
 
 template <class M, class Answer>
-Done ClusterChanges::make(ChannelState& channel, MetadataCommand command, Answer answer) {
+Done ClusterChanges::make(ChannelState& channel, MetadataCommand command, const Answer& answer) {
     if (Bytes fault = long_name_in(command); !fault.empty())
         return amqp::AmqpError{amqp::ReplyCode::precondition_failed, std::move(fault)};
     if (!core_.clustered()) {
         definitions_.define(command, channel.session);
         return answer(channel);
     }
-    propose_for(channel, std::move(command), answering<M>(std::move(answer)));
+    propose_for(channel, std::move(command), answering<M>(answer));
     return {};
 }
 
@@ -112,7 +112,7 @@ Done ClusterChanges::make_all(
             definitions_.define(command, channel.session);
         return answer(channel);
     }
-    propose_for(channel, request, answering<M>(std::move(answer)));
+    propose_for(channel, request, answering<M>(answer));
     return {};
 }
 
