@@ -1,6 +1,7 @@
 #include "broker/amqp_client/spill_file.h"
 
 #include <fcntl.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 
 #include <algorithm>
@@ -58,6 +59,16 @@ bool SpillPlace::is_short() const {
            volume.f_bavail * volume.f_frsize < alarm_bytes;
 }
 
+std::uint64_t SpillPlace::used_bytes() const {
+    std::uint64_t bytes = 0;
+    for (const auto& one : files) {
+        struct stat status {};
+        if (const auto file = one.lock(); file && ::fstat(file->get(), &status) == 0)
+            bytes += static_cast<std::uint64_t>(status.st_size);
+    }
+    return bytes;
+}
+
 std::optional<Bytes> SpilledBytes::read() const {
     Bytes bytes(size, '\0');
     if (!complete_io(::pread, *file, bytes.data(), bytes.size(), offset) ||
@@ -74,6 +85,8 @@ std::shared_ptr<const SpilledBytes> SpillFile::write(ByteView bytes) {
         if (opened.get() < 0) return fail(std::strerror(errno));
         file_ = file = std::make_shared<const OwnedFd>(std::move(opened));
         end_ = 0;
+        std::erase_if(place_.files, [](const auto& one) { return one.expired(); });
+        place_.files.push_back(file_);
     }
     if (!has_disk_room(*file, bytes.size(), place_.alarm_bytes))
         return fail("the disk is nearly full");

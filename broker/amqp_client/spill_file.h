@@ -11,6 +11,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 namespace lvt::broker {
 
@@ -34,9 +35,12 @@ struct SpillPlace {
     std::uint64_t alarm_bytes = 0;
     /// Says why the last write has failed. It is empty after a success.
     std::string error;
+    std::vector<std::weak_ptr<const OwnedFd>> files;
 
     /// Returns true if other files have grown so much that the spilled bytes should leave the disk.
     [[nodiscard]] bool is_short() const;
+    /// Returns the size of the files that are still open.
+    [[nodiscard]] std::uint64_t used_bytes() const;
 };
 
 class SpillFile {

@@ -73,7 +73,9 @@ void ResourceWatch::check() {
     alarm.disk_is_full = alarm.disk && hooks_.store_lacks_spare && hooks_.store_lacks_spare();
     alarm.memory = memory_is_short();
     alarm.spares_small = alarm.memory && spares_small();
-    alarm.spares_links = alarm.memory && spares_links();
+    alarm.spares_links = alarm.any() && !alarm.disk_is_full &&
+                         (!alarm.memory || links_hold_memory_alarm()) &&
+                         (!alarm.disk || links_hold_disk_alarm());
     report(alarm);
     schedule();
 }
@@ -152,10 +154,18 @@ bool ResourceWatch::spares_small() const {
            memory_used_bytes() < limit + limit / 2;
 }
 
-bool ResourceWatch::spares_links() const {
+bool ResourceWatch::links_hold_memory_alarm() const {
     const std::uint64_t links = hooks_.link_bytes ? hooks_.link_bytes() : 0;
     return links > 0 && limits_.memory_bytes >= kSparingLimitMin &&
            memory_used_bytes() <= limits_.memory_bytes + links;
+}
+
+bool ResourceWatch::links_hold_disk_alarm() const {
+    const std::uint64_t spilled = hooks_.spilled_bytes ? hooks_.spilled_bytes() : 0;
+    if (spilled == 0 || (hooks_.store_is_full && hooks_.store_is_full())) return false;
+    const Result<Volume> volume = volume_of(limits_.data_dir);
+    return volume.has_value() &&
+           volume->free_bytes + spilled >= limits_.disk_free_bytes + limits_.disk_reserve_bytes;
 }
 
 AlarmState ResourceWatch::check_disk() {

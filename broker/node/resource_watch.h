@@ -50,6 +50,8 @@ public:
         std::function<void()> before_check = nullptr;
         /// Returns true if what other nodes have sent may exceed the spare space; may be empty.
         std::function<bool()> store_lacks_spare = nullptr;
+        /// Returns the disk space that waiting links use; may be empty.
+        std::function<std::uint64_t()> spilled_bytes = nullptr;
     };
 
     ResourceWatch(
@@ -63,6 +65,9 @@ public:
         if (unwatched_bytes_.fetch_sub(size, std::memory_order_relaxed) <= size) check_soon();
     }
     void set_link_bytes(std::function<std::uint64_t()> get) { hooks_.link_bytes = std::move(get); }
+    void set_spilled_bytes(std::function<std::uint64_t()> get) {
+        hooks_.spilled_bytes = std::move(get);
+    }
     AlarmState alarm() const { return alarm_; }
     /// Returns the memory that the alarm counts. Any thread may call it.
     std::uint64_t memory_used_bytes() const;
@@ -92,7 +97,8 @@ private:
     /// Returns the fields of the alarm that are about the disk.
     AlarmState check_disk();
     bool spares_small() const;
-    bool spares_links() const;
+    bool links_hold_memory_alarm() const;
+    bool links_hold_disk_alarm() const;
     void report(AlarmState now_on);
 
     WatchLimits limits_;

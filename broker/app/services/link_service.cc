@@ -86,6 +86,7 @@ public:
         std::ranges::move(link_control_verbs(*links_), std::back_inserter(node_.verbs));
         node_.metrics.emplace_back(std::bind_front(&LinkService::add_metrics, this));
         node_.watch->set_link_bytes([this] { return links_->memory_bytes(); });
+        node_.watch->set_spilled_bytes([this] { return links_->spilled_bytes(); });
     }
 
     void suspend() override { links_->stop(); }

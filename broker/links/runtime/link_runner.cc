@@ -277,6 +277,7 @@ void LinkRunner::tick() {
     // A destination at this broker has a copy of each message that it has not confirmed.
     memory_bytes_ =
         2 * endpoints_.held_bytes + source_turns_.loaded_bytes + source_turns_.waiting_bytes;
+    spilled_bytes_ = endpoints_.spill_place.used_bytes();
     std::erase_if(entries_, [](const auto& one) { return !one.second->link && !one.second->next; });
     timer_.arm_at_latest(now.monotonic + kRunnerTick, now.monotonic);
     const std::lock_guard lock(shared_->mutex);

@@ -56,6 +56,7 @@ public:
         std::uint64_t disk_alarm_bytes);
     /// Estimates the memory that the links hold, and that this broker's queues hold for them.
     std::uint64_t memory_bytes() const { return memory_bytes_; }
+    std::uint64_t spilled_bytes() const { return spilled_bytes_; }
     /// The reports are at most a few hundred milliseconds old.
     std::vector<Report> reports() const;
     /// Returns true if the last apply() wanted no link, and all have ended.
@@ -93,6 +94,7 @@ private:
     EndpointContext endpoints_;
     SourceTurns source_turns_;
     std::atomic<std::uint64_t> memory_bytes_{0};
+    std::atomic<std::uint64_t> spilled_bytes_{0};
     LoopTimer timer_;
     std::map<LinkId, std::unique_ptr<Entry>> entries_;
     std::optional<Milliseconds> stop_at_;

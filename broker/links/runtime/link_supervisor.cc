@@ -136,6 +136,11 @@ public:
         return runner_ ? runner_->memory_bytes() : 0;
     }
 
+    std::uint64_t spilled_bytes() const {
+        const std::lock_guard lock(mutex_);
+        return runner_ ? runner_->spilled_bytes() : 0;
+    }
+
     /// Returns the status of a link that no node reports.
     LinkStatus status_of(const LinkPlan& plan, const LinkMembers& cluster) const {
         LinkStatus status;
@@ -345,6 +350,8 @@ LinkSupervisor::~LinkSupervisor() = default;
 void LinkSupervisor::check() { state_->check(); }
 
 std::uint64_t LinkSupervisor::memory_bytes() const { return state_->memory_bytes(); }
+
+std::uint64_t LinkSupervisor::spilled_bytes() const { return state_->spilled_bytes(); }
 
 void LinkSupervisor::skip_delays(Milliseconds duration) { state_->skip_delays(duration); }
 

@@ -84,6 +84,8 @@ public:
 
     /// Estimates the memory that this node uses for its links.
     std::uint64_t memory_bytes() const;
+    /// Returns the disk space that the bodies of waiting links take.
+    std::uint64_t spilled_bytes() const;
 
     /// Must be called when the topology, the cluster or is_serving() may have changed. It does
     /// its work later, so it may be called within a turn of the core.
