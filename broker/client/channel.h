@@ -9,6 +9,11 @@
 
 namespace lvt::api {
 
+struct PendingSettle {
+    /// The first message that waits for the settle sets this.
+    std::optional<Milliseconds> awaited_until;
+};
+
 /// Only the loop's thread may use it, except for is_open(). Once it has ended, it sends nothing.
 class Channel {
 public:
@@ -49,7 +54,7 @@ public:
     /// The events may own what they refer to, since they are dropped when the channel ends.
     Events events;
     /// It expires when the broker has answered the commit of the last plain settle.
-    std::weak_ptr<void> pending_settle;
+    std::weak_ptr<PendingSettle> pending_settle;
 
 private:
     void send(amqp::Method method);

@@ -115,15 +115,23 @@ void Engine::close(std::optional<Milliseconds> deadline, Done done) {
     continue_close();
 }
 
-Engine::PendingSettles Engine::pending_settles() const {
+Engine::PendingSettles Engine::await_settles() {
     PendingSettles out;
-    for (const auto& [number, channel] : channels_)
-        if (!channel->pending_settle.expired()) out.push_back(channel->pending_settle);
+    for (const auto& [number, channel] : channels_) {
+        const auto settle = channel->pending_settle.lock();
+        if (!settle) continue;
+        if (!settle->awaited_until) settle->awaited_until = now() + timeout_ / 2;
+        out.push_back(settle);
+    }
     return out;
 }
 
 bool Engine::waits_for(const PendingSettles& settles) {
-    if (std::ranges::all_of(settles, [](const auto& one) { return one.expired(); })) return false;
+    const auto is_awaited = [this](const auto& one) {
+        const auto settle = one.lock();
+        return settle && now() < settle->awaited_until;
+    };
+    if (std::ranges::none_of(settles, is_awaited)) return false;
     wake_at(now() + Milliseconds(1));
     return true;
 }

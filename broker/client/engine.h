@@ -69,10 +69,11 @@ public:
     /// These two require a connection.
     Transport& transport() { return *transport_; }
     Result<ChannelPtr> open_channel();
-    /// A message must not overtake an earlier ack, which may free its deduplication ID.
-    using PendingSettles = std::vector<std::weak_ptr<void>>;
-    PendingSettles pending_settles() const;
-    /// Returns true, and makes the jobs advance soon, if one of them is still unanswered.
+    /// A message must not overtake an earlier ack, which may free its deduplication ID. It waits
+    /// for half of the timeout at most, because it may be for another queue than a stalled ack.
+    using PendingSettles = std::vector<std::weak_ptr<PendingSettle>>;
+    PendingSettles await_settles();
+    /// Returns true, and makes the jobs advance soon, if one of them is still awaited.
     bool waits_for(const PendingSettles& settles);
     /// Returns a channel without state, which no other job uses until give_back().
     Result<ChannelPtr> borrow_channel();

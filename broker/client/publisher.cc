@@ -54,7 +54,7 @@ void Publisher::publish(Publication&& publication) {
     publication.goes_alone = publication.message.has_bcc && publication.message.mandatory;
     // Only a header can hold an ID.
     if (amqp::Properties(publication.message.properties).headers())
-        publication.earlier_acks = engine_.pending_settles();
+        publication.earlier_acks = engine_.await_settles();
     ++unfinished_;
     if (publication.deadline < earliest_) engine_.wake_at(earliest_ = publication.deadline);
     const Bytes& exchange = publication.message.exchange;

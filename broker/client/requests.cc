@@ -202,8 +202,7 @@ public:
     CommitRequest(Engine& engine, Commit commit, Finished done)
         : Request(engine, std::move(done)),
           commit_(std::move(commit)),
-          earlier_acks_(
-              has_headers(commit_) ? engine.pending_settles() : Engine::PendingSettles()) {}
+          earlier_acks_(has_headers(commit_) ? engine.await_settles() : Engine::PendingSettles()) {}
 
     bool is_busy() const override { return true; }
 

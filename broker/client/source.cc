@@ -9,7 +9,7 @@ void Source::settle(const Received& delivery, Verdict verdict) {
     // RabbitMQ's streams take only acks, and the other verdicts mean the same there.
     channel->settle(delivery.tag, delivery.offset ? Verdict::ack : verdict);
     if (is_transactional) {
-        const auto token = std::make_shared<char>();
+        const auto token = std::make_shared<PendingSettle>();
         // Only a header can hold an ID, and a requeue frees none.
         if ((verdict == Verdict::ack || verdict == Verdict::discard) &&
             (!delivery.message || amqp::Properties(delivery.message->properties()).headers()))

@@ -41,11 +41,11 @@ public:
     void remove_consumer(const Bytes& queue, Milliseconds now);
     /// These two return false for a queue that the client has not declared.
     bool is_auto_delete(const Bytes& queue) const;
+    bool is_transient(const Bytes& queue) const;
     /// It is also true for a queue that this client has not declared.
     bool may_be_auto_delete(const Bytes& queue) const {
         return !find_queue(queue) || is_auto_delete(queue);
     }
-    bool is_transient(const Bytes& queue) const;
 
     /// Returns nothing if the type of the queue is unknown.
     std::optional<bool> is_stream(const Bytes& queue) const;
