@@ -4,22 +4,26 @@
 
 #include <algorithm>
 #include <map>
+#include <utility>
 
 namespace lvt::broker {
 namespace {
 
-/// Mechanisms are collected by their values. A file that repeats a number keeps both entries.
-void drop_replaced_mechanisms(std::vector<Assignment>& given) {
-    const auto file_of = [](const Assignment& one) {
-        return one.source.substr(0, one.source.rfind(':'));
-    };
-    std::map<std::string, std::string> last_files;
-    for (const Assignment& one : given)
-        if (one.key.starts_with("auth_mechanisms.")) last_files[one.key] = file_of(one);
-    std::erase_if(given, [&](const Assignment& one) {
-        const auto last = last_files.find(one.key);
-        return last != last_files.end() && last->second != file_of(one);
-    });
+/// Mechanisms are collected by their values, and clients may rely on both of one number.
+void report_repeated_mechanisms(
+    const std::vector<Assignment>& given, std::vector<std::string>& warnings) {
+    std::map<std::string, const Assignment*> by_key;
+    for (const Assignment& one : given) {
+        if (!one.key.starts_with("auth_mechanisms.")) continue;
+        const Assignment* const earlier = std::exchange(by_key[one.key], &one);
+        if (!earlier || earlier->value == one.value) continue;
+        warnings.push_back(fmt::format(
+            "{}: {} does not replace {}, which is offered until you remove it from {}",
+            one.source,
+            one.key,
+            earlier->value,
+            earlier->source));
+    }
 }
 
 }  // namespace
@@ -47,15 +51,15 @@ void drop_replaced_lists(std::vector<Assignment>& given, std::vector<std::string
             return true;
         });
     }
-    drop_replaced_mechanisms(given);
 }
 
 void report_overrides(const std::vector<Assignment>& given, std::vector<std::string>& warnings) {
+    report_repeated_mechanisms(given, warnings);
     std::map<std::string, const Assignment*> in_files;
     for (const Assignment& one : given) {
         const std::string key = canonical_key(one.key);
         if (one.level == Level::file || one.level == Level::terms) in_files[key] = &one;
-        if (one.level != Level::environment) continue;
+        if (one.level != Level::environment || key.starts_with("auth_mechanisms.")) continue;
         const auto found = in_files.find(key);
         if (found == in_files.end() || found->second->value == one.value) continue;
         warnings.push_back(fmt::format(

@@ -213,12 +213,13 @@ class Secrets(LoginCase):
         self.serve(advanced="[{rabbit, [{default_user_tags, []}]}].")
         self.assertIn("guest\t[]", self.ctl("list_users"))
 
-    def test_a_mechanism_that_a_later_source_replaces_is_not_offered(self):
+    def test_a_mechanism_whose_number_is_reused_stays_on_with_a_warning(self):
         file = self.directory / "rabbitmq.conf"
         file.write_text("auth_mechanisms.1 = PLAIN\nauth_mechanisms.2 = EXTERNAL\n")
         self.start("auth_mechanisms.1=AMQPLAIN", env={"RABBITMQ_CONFIG_FILE": str(file)})
         RawConnection(self.broker.host_port).close()  # This client uses AMQPLAIN.
-        self.assertRaises(AuthenticationError, self.connect)
+        self.assertTrue(self.connect().is_open)
+        self.assertIn("auth_mechanisms.1 does not replace PLAIN", self.broker.log())
 
     def test_the_signing_keys_of_advanced_config_replace_those_of_the_file(self):
         old, new = Key("old"), Key("new")
