@@ -176,11 +176,11 @@ void move(const CallPtr& call) {
     request.queue = call->names[1];
     if (!call->visitor.owner) request.principal = call->visitor.principal();
     const bool all = call->flag_field("all").value_or(false);
-    const bool counted = call->body.contains("count") && !call->body.at("count").is_null();
+    const bool counted = call->body.contains("count");
     if (all + counted + call->body.contains("positions") != 1)
         return call->bad_request(
             "exactly one of positions, count and all must select the messages");
-    if (call->body.contains("search") && !call->body.contains("positions"))
+    if (!call->text_field("search").value_or("").empty() && !call->body.contains("positions"))
         return call->bad_request("a move cannot search; select the messages by their positions");
     if (!read_positions(call, request)) return;
     const auto count = number_or(call, "count", ~std::uint64_t{0});

@@ -165,11 +165,12 @@ class QueueMessagesTest(ManagementCase):
             {"positions": ["x"], "drop": True},
             {"all": True, "to": "none"},
             {"all": True, "to": "tasks"},
-            {"count": None, "drop": True},
+            {"all": True, "search": "x", "drop": True},
             {"count": -1, "drop": True},
         ):
             with self.subTest(body):
                 self.done(400, "POST", QUEUE + "/move", body)
+        self.done(200, "POST", QUEUE + "/move", {"count": None, "search": "", "drop": True})
         self.done(400, "POST", QUEUE + "/peek", {"count": "many"})
         self.done(400, "GET", QUEUE + "/tail?after=x")
         self.done(404, "POST", "/queues/%2F/none/peek", {})
