@@ -25,6 +25,9 @@ public:
     [[nodiscard]] std::uint64_t number_repeated_publish() { return repeated_ = number_publish(); }
     void on_confirm(std::uint64_t first, std::uint64_t last);
     bool has_all_confirms() const { return confirmed_.empty(); }
+    bool has_confirms_before(std::uint64_t number) const {
+        return confirmed_through_ + 1 >= number;
+    }
 
     void add(ByteView id);
     /// Removes and returns the first receipt if it is due.

@@ -26,7 +26,7 @@ private:
         naming_reply_queue,
         committing,
         running,
-        /// DISCONNECT waits for the core's answers. From here on, input is discarded.
+        /// DISCONNECT or a rejection waits for the core's answers. Input is discarded from here on.
         draining,
         /// DISCONNECT waits for SessionClosed.
         closing,
@@ -101,6 +101,7 @@ private:
     Done acknowledge(const Frame& frame, Outcome outcome);
     Done end_transaction(const Frame& frame, bool commits);
     void apply(const Confirm& confirm);
+    void report_rejection(std::uint64_t number);
     void apply(const ReturnMessage& returned);
 
     Context context_;
@@ -111,6 +112,8 @@ private:
     FrameDecoder decoder_;
     Bytes held_;
     std::optional<Bytes> last_receipt_;
+    /// This is the number of the first publish that the core has rejected.
+    std::optional<std::uint64_t> rejected_;
     /// The reply to this request has the name of a new temporary queue.
     std::uint64_t naming_request_ = 0;
     Subscriptions subscriptions_{context_};

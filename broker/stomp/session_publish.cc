@@ -69,10 +69,22 @@ void Session::apply(const ReturnMessage& returned) {
 }
 
 void Session::apply(const Confirm& confirm) {
-    if (!confirm.nack) return context_.receipts.on_confirm(confirm.first, confirm.last);
+    if (confirm.nack) {
+        rejected_ = std::min(confirm.first, rejected_.value_or(confirm.first));
+        state_ = State::draining;
+    } else {
+        context_.receipts.on_confirm(confirm.first, confirm.last);
+    }
+    // The error follows the receipts of earlier messages. A client would otherwise repeat those, and
+    // could fill the queue with them for ever.
+    if (rejected_ && context_.receipts.has_confirms_before(*rejected_))
+        report_rejection(*rejected_);
+}
+
+void Session::report_rejection(std::uint64_t number) {
     context_.send_error(
         {"Message rejected", "A queue is full or unavailable, or an alarm is on.\n", true},
-        {"receipt-id", context_.receipts.of_publish(confirm.first)});
+        {"receipt-id", context_.receipts.of_publish(number)});
     end();
 }
 

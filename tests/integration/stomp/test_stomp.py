@@ -155,6 +155,15 @@ class Clients(StompCase):
         self.fails(client.ask("SEND", full, b"2"), "Message rejected")
         self.assertIsNone(client.read())
 
+    def test_a_rejection_follows_the_receipts_of_earlier_messages(self):
+        self.done(201, "PUT", "/queues/%2F/jobs", {"durable": True, "arguments": {
+            "x-max-length": 3, "x-overflow": "reject-publish"}})
+        client = self.client()
+        head = {"destination": "/amq/queue/jobs", "persistent": True}
+        client.write(b"".join(encode("SEND", {**head, "receipt": name}, b"x") for name in "abcde"))
+        frames = [(one.command, one.headers["receipt-id"]) for one in iter(client.read, None)]
+        self.assertEqual([*(("RECEIPT", name) for name in "abc"), ("ERROR", "d")], frames)
+
     def test_logins_and_permissions(self):
         self.add_user("reader", permissions=False)
         self.fails(self.open().ask("SEND", JOBS), "Illegal command")
