@@ -206,6 +206,8 @@ bool MoveJob::move(Queue& queue, const QueuedMessage& entry) {
     const QueuedMessage taken = *queue.order.take_ahead(entry, recount);
     queue.persistents.add(recount);
     queue.leaves_head_on_disk = false;
+    // The message behind it may be the next to expire.
+    if (queue.needs_limit_checks) core_.list_to_run(queue);
     ++moved_;
     if (!to.queue) return core_.settle(queue, taken.seq, message), true;
     core_.output.grown_bytes += copy->charge();

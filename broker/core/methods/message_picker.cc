@@ -102,6 +102,7 @@ void MessagePicker::deliver_wanted(
         std::optional<QueuedMessage> entry = queue.order.take_ahead(candidate, recount);
         if (!entry) return load_wanted(queue, search, candidates);
         queue.persistents.add(recount);
+        if (queue.needs_limit_checks) core_.list_to_run(queue);
         queue.count_unacked(*entry->message);
         count_consumed(queue, channel, false, entry->delivered);
         ++entry->delivery_count;

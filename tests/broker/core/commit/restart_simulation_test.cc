@@ -294,5 +294,10 @@ TEST(RestartSimulation, PagedMessagesOfALowerPriorityExpireOnTime) {
     RestartSimulation(kSeed).run();
 }
 
+TEST(RestartSimulation, AMessageExpiresAfterAMoveHasTakenTheOneBeforeIt) {
+    constexpr std::uint64_t kSeed = 2076;
+    RestartSimulation(kSeed).run();
+}
+
 }  // namespace
 }  // namespace lvt::broker
