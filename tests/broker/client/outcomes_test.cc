@@ -208,6 +208,21 @@ TEST(Publishes, DoNotOvertakeAnAckThatWaitsBehindACommit) {
     for (int id = 0; id < kJobs; ++id) EXPECT_TRUE(got.take().ack());
 }
 
+TEST(Publishes, DoNotTimeOutBehindAnAckWithoutAMajority) {
+    TestBroker cluster = TestBroker::start({.like = "leveret", .nodes = 3}).value();
+    Collector<Delivery> got;
+    Client client = cluster.connect({.timeout = 8s}).value();
+    client.declare_queue("jobs", {.arguments = {{"x-queue-type", "quorum"}}}).value();
+    client.declare_queue("local", {.exclusive = true}).value();
+    const Consumer worker = client.consume("jobs", {.transactional = true}, got.sink()).value();
+    client.publish({"", "jobs", "", {.headers = {{"trace", 1}}}}).value();
+    Delivery job = got.take();
+    for (const unsigned node : {1, 2}) cluster.node(node).crash();
+    job.ack();
+    EXPECT_TRUE(client.publish({"", "local", "", {.headers = {{"trace", 1}}}}));
+    (void)client.close(1ms);
+}
+
 TEST(Flush, WaitsForTheCallbacks) {
     Site site(Place::in_process_with_lanes);
     std::atomic<int> told = 0;

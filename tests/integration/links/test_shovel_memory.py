@@ -2,11 +2,14 @@
 
 import contextlib
 import re
+import shutil
 import signal
 import time
 import unittest
 from pathlib import Path
+from unittest import mock
 
+import small_volume
 from leveret_broker import main, needs_own_broker
 from link_peers import PERSISTENT, Leveret, bodies, depth, eventually, receive
 
@@ -152,6 +155,30 @@ class Memory(unittest.TestCase):
         self.assertEqual(0, spilled_bytes(tight))
         roomy.ctl("set_disk_free_limit", "1000000GB")
         eventually(lambda: spilled_bytes(roomy) == 0)
+
+    def test_spilled_bodies_do_not_block_their_own_links(self):
+        if reason := small_volume.lacks():
+            self.skipTest(reason)
+        far = Leveret(self, "far")
+        volume = small_volume.SmallVolume(far.directory / "volume", "1g")
+        self.addCleanup(volume.close)
+        with mock.patch("tempfile.tempdir", str(volume.directory)):
+            near = Leveret(self, "near", WATERMARK)
+        source, target = far.channel(), near.channel()
+        near.do("PUT", "/policies/%2F/p", {
+            "pattern": "q", "definition": {"max-length": 0, "overflow": "reject-publish"}})
+        target.queue_declare("q", durable=True)
+        for name in "abcdefghij":
+            source.queue_declare(name)
+            source.basic_publish("", name, bytes(6 * MB))
+            shovel(near, name, far.uri, name, "amqp://")
+        eventually(lambda: spilled_bytes(near) >= 60 * MB)
+        # Without the spilled bodies, the volume would be 20 MB above the alarm.
+        usage = shutil.disk_usage(volume.directory)
+        near.ctl("set_disk_free_limit", str(usage.free - usage.total // 8 + 40 * MB))
+        eventually(lambda: near.do("GET", "/nodes")[0]["disk_free_alarm"])
+        near.do("DELETE", "/policies/%2F/p")
+        self.assertEqual(10, len(receive(target, 10)))
 
     def test_a_queue_does_not_expire_after_its_link_has_given_messages_back(self):
         peer, far = Leveret(self, "one", WATERMARK), Leveret(self, "far")

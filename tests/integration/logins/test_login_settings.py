@@ -5,7 +5,6 @@ import socket
 import subprocess
 import unittest
 
-from pika.exceptions import AuthenticationError
 
 import leveret_broker
 from leveret_broker import LEVERET
@@ -219,7 +218,7 @@ class Secrets(LoginCase):
         self.start("auth_mechanisms.1=AMQPLAIN", env={"RABBITMQ_CONFIG_FILE": str(file)})
         RawConnection(self.broker.host_port).close()  # This client uses AMQPLAIN.
         self.assertTrue(self.connect().is_open)
-        self.assertIn("auth_mechanisms.1 does not replace PLAIN", self.broker.log())
+        self.assertIn("auth_mechanisms.1 does not replace PLAIN", self.broker.log_text())
 
     def test_the_signing_keys_of_advanced_config_replace_those_of_the_file(self):
         old, new = Key("old"), Key("new")
