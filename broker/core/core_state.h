@@ -290,7 +290,7 @@ private:
     LeaderWait leader_wait_{core_, sessions_, peers_, flow_control_, forwarded_sessions_, retries_};
     DetachedDeliveries detached_{
         core_, paging_, queue_limits_, settlement_, sessions_, peers_, late_acks_};
-    AckBarriers ack_barriers_{core_, sessions_, peers_, shards_, late_acks_, confirms_, detached_};
+    AckBarriers ack_barriers_{core_, sessions_, peers_, shards_, confirms_, detached_};
     RemoteQueues remote_{core_, sessions_, peers_, leader_wait_, detached_, ack_barriers_};
     ConsumerFailover consumer_failover_{core_, sessions_, consumers_, queue_limits_, remote_};
     RemoteAnswers answers_{

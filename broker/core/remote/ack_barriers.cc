@@ -4,7 +4,6 @@
 #include "broker/core/context/sessions.h"
 #include "broker/core/remote/detached_deliveries.h"
 #include "broker/core/remote/publish_confirms.h"
-#include "broker/core/replication/late_acks.h"
 #include "broker/core/replication/shards.h"
 
 namespace lvt::broker {
@@ -122,7 +121,7 @@ void AckBarriers::finish(std::uint64_t number, bool refused, bool ends) {
 }
 
 void AckBarriers::on_timer() {
-    if (!detached_.is_discarding())
+    if (!detached_.is_settling())
         for (const Waiter::Receipt& one : std::exchange(parked_, {})) reply_when_committed(one);
     send_owner_barriers();
     if (core_.pending_acks_since + core_.options.state_interval <= core_.now.monotonic) send_all();
@@ -134,7 +133,7 @@ void AckBarriers::on_timer() {
 }
 
 std::optional<Milliseconds> AckBarriers::next_deadline() const {
-    if (!parked_.empty() && !detached_.is_discarding()) return core_.now.monotonic;
+    if (!parked_.empty() && !detached_.is_settling()) return core_.now.monotonic;
     std::optional<Milliseconds> out;
     if (!core_.pending_acks.empty())
         out = core_.pending_acks_since + core_.options.state_interval;
@@ -156,9 +155,9 @@ void AckBarriers::handle(const RemoteNode& peer, const PeerAckBarrier& item) {
 void AckBarriers::answer(const PeerAckBarrier& item, NodeId peer, std::uint64_t stream) {
     const auto term = shards_.leading_term(item.shard);
     if (!term) return;
-    const bool all = late_acks_.settle(item.acked);
+    const bool all = detached_.acknowledge(item.acked);
     const Waiter::Receipt receipt{peer, stream, item.shard, *term, item.number, !all};
-    if (parked_.empty() && !detached_.is_discarding()) return reply_when_committed(receipt);
+    if (parked_.empty() && !detached_.is_settling()) return reply_when_committed(receipt);
     parked_.push_back(receipt);
 }
 

@@ -15,7 +15,6 @@
 namespace lvt::broker {
 
 class DetachedDeliveries;
-class LateAcks;
 class Peers;
 class PublishConfirms;
 class Sessions;
@@ -24,13 +23,12 @@ class Shards;
 class AckBarriers {
 public:
     AckBarriers(
-        CoreContext& core, Sessions& sessions, Peers& peers, Shards& shards, LateAcks& late_acks,
+        CoreContext& core, Sessions& sessions, Peers& peers, Shards& shards,
         PublishConfirms& confirms, DetachedDeliveries& detached)
         : core_(core),
           sessions_(sessions),
           peers_(peers),
           shards_(shards),
-          late_acks_(late_acks),
           confirms_(confirms),
           detached_(detached) {}
 
@@ -87,10 +85,9 @@ private:
     Sessions& sessions_;
     Peers& peers_;
     Shards& shards_;
-    LateAcks& late_acks_;
     PublishConfirms& confirms_;
     DetachedDeliveries& detached_;
-    /// The replies that wait until rejected messages are read and dead-lettered.
+    /// These replies wait until their messages are read and settled.
     std::vector<Waiter::Receipt> parked_;
     /// The unanswered barriers, by number.
     std::map<std::uint64_t, Barrier> barriers_;

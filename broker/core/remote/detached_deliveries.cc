@@ -22,7 +22,7 @@ namespace {
 constexpr Milliseconds kDetachedTimeout{30 * 60 * 1000};
 /// A queue delivers nothing for at most this time while held messages are read from the store.
 constexpr Milliseconds kDetachedReadTime{1000};
-constexpr Milliseconds kDiscardRetry{10};
+constexpr Milliseconds kSettleRetry{10};
 
 }  // namespace
 
@@ -145,12 +145,22 @@ void DetachedDeliveries::requeue(const Messages& messages, ReturnedBy by) {
 }
 
 void DetachedDeliveries::discard(const std::vector<TargetRun>& messages) {
-    for (const storage::Target& unread : late_acks_.discard(messages)) {
-        (void)hold(unread.queue, unread.seq);
-        paging_.request_page_in(*core_.topology.find_queue(unread.queue), true);
-        if (unread_.empty()) next_try_ = core_.now.monotonic + kDiscardRetry;
-        append_to_runs(unread_, unread.queue, unread.seq);
-    }
+    for (const storage::Target& one : late_acks_.discard(messages))
+        read_first(one, unread_rejected_);
+}
+
+bool DetachedDeliveries::acknowledge(const std::vector<TargetRun>& messages) {
+    std::vector<storage::Target> unread;
+    const bool all = late_acks_.settle(messages, unread);
+    for (const storage::Target& one : unread) read_first(one, unread_acked_);
+    return all;
+}
+
+void DetachedDeliveries::read_first(storage::Target message, std::vector<TargetRun>& unread) {
+    (void)hold(message.queue, message.seq);
+    paging_.request_page_in(*core_.topology.find_queue(message.queue), true);
+    if (!is_settling()) next_try_ = core_.now.monotonic + kSettleRetry;
+    append_to_runs(unread, message.queue, message.seq);
 }
 
 void DetachedDeliveries::release_all(NodeId node) {
@@ -164,15 +174,19 @@ void DetachedDeliveries::on_shard_lost(NodeId shard) {
     };
     for (auto& [node, held] : held_)
         std::erase_if(held, [&](const auto& message) { return is_gone(message.first); });
-    std::erase_if(unread_, [&](const TargetRun& run) { return is_gone(run.queue); });
+    for (auto* const unread : {&unread_acked_, &unread_rejected_})
+        std::erase_if(*unread, [&](const TargetRun& run) { return is_gone(run.queue); });
 }
 
 void DetachedDeliveries::on_timer() {
-    if (!unread_.empty() && next_try_ <= core_.now.monotonic) discard(std::exchange(unread_, {}));
+    if (!is_settling() || core_.now.monotonic < next_try_) return;
+    next_try_ = core_.now.monotonic + kSettleRetry;
+    (void)acknowledge(std::exchange(unread_acked_, {}));
+    discard(std::exchange(unread_rejected_, {}));
 }
 
 std::optional<Milliseconds> DetachedDeliveries::next_deadline() const {
-    return unread_.empty() ? std::nullopt : std::optional(next_try_);
+    return is_settling() ? std::optional(next_try_) : std::nullopt;
 }
 
 }  // namespace lvt::broker

@@ -52,8 +52,10 @@ public:
     /// Requeues all that is held for clients of a node whose stream has ended.
     void release_all(cluster::NodeId node);
     void on_shard_lost(cluster::NodeId shard);
-    /// Returns true while rejected messages are being read from the store to be dead-lettered.
-    bool is_discarding() const { return !unread_.empty(); }
+    /// Works like LateAcks::settle(), and settles the unread messages when they have been read.
+    bool acknowledge(const std::vector<storage::TargetRun>& messages);
+    /// Returns true while acknowledged or rejected messages are being read from the store.
+    bool is_settling() const { return !unread_acked_.empty() || !unread_rejected_.empty(); }
     void on_timer();
     std::optional<Milliseconds> next_deadline() const;
 
@@ -64,6 +66,7 @@ private:
     bool hold(storage::QueueUid uid, storage::Seq seq);
     void requeue(const Messages& messages, ReturnedBy by);
     void discard(const std::vector<storage::TargetRun>& messages);
+    void read_first(storage::Target message, std::vector<storage::TargetRun>& unread);
 
     CoreContext& core_;
     Paging& paging_;
@@ -74,8 +77,9 @@ private:
     LateAcks& late_acks_;
     /// Messages in Queue::claimed, by the client's node. Some may be settled by now.
     std::map<cluster::NodeId, Messages> held_;
-    /// Rejected messages that are not in memory yet, and the monotonic time of the next try.
-    std::vector<storage::TargetRun> unread_;
+    /// These messages are not in memory yet. They are tried again at the monotonic time below.
+    std::vector<storage::TargetRun> unread_acked_;
+    std::vector<storage::TargetRun> unread_rejected_;
     Milliseconds next_try_{0};
 };
 

@@ -22,10 +22,11 @@ void LateAcks::for_each_live(const std::vector<storage::TargetRun>& runs, Visit&
     }
 }
 
-bool LateAcks::settle(const std::vector<storage::TargetRun>& acked) {
+bool LateAcks::settle(
+    const std::vector<storage::TargetRun>& acked, std::vector<storage::Target>& unread) {
     Messages rest;
     for_each_live(acked, [&](Queue& queue, Seq seq) {
-        if (!settle_in_queue(queue, seq)) rest.emplace(queue.uid, seq);
+        if (!settle_in_queue(queue, seq, unread)) rest.emplace(queue.uid, seq);
     });
     if (!rest.empty()) settle_unacked(rest, Outcome::ack);
     return rest.empty();
@@ -58,13 +59,17 @@ std::optional<QueuedMessage> LateAcks::take_resident(Queue& queue, Seq seq) {
     return entry;
 }
 
-bool LateAcks::settle_in_queue(Queue& queue, Seq seq) {
+bool LateAcks::settle_in_queue(Queue& queue, Seq seq, std::vector<storage::Target>& unread) {
     if (const std::optional<QueuedMessage> entry = take_resident(queue, seq)) {
         core_.settle(queue, seq, *entry->message);
         return true;
     }
     const ColdRange& cold = queue.order.cold();
     if (seq < cold.from || seq >= cold.to) return false;
+    if (queue.entry.settings.max_length_bytes && !queue.is_stopped()) {
+        unread.push_back({queue.uid, seq});
+        return true;
+    }
     queue.persistents.add(queue.order.discount_cold(seq));
     queue.persistents.remove(queue.order.drop_cold(seq) ? 1 : 0, 0, 0);
     core_.commits.settle_lost(queue, {seq, 1}, core_.now.monotonic);
