@@ -30,8 +30,9 @@ def usage(broker):
     """Anonymous memory in KiB, threads, descriptors, and MiB on disk."""
     process = Path("/proc", str(broker.process.pid))
     fields = dict(line.split(":", 1) for line in (process / "status").read_text().splitlines())
+    # The ballast only reserves space. It doubles with the bytes written, up to store.ballast_size.
     disk = sum(entry.stat().st_blocks * 512 for entry in Path(broker.data_dir).rglob("*")
-               if entry.is_file())
+               if entry.is_file() and entry.name != "ballast")
     return {"memory": int(fields["RssAnon"].split()[0]), "threads": int(fields["Threads"]),
             "descriptors": len(list((process / "fd").iterdir())), "disk": disk >> 20}
 
