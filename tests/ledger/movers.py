@@ -7,15 +7,17 @@ import urllib.request
 
 import amqp
 
-from clients import BACKLOG_MAX, Reconnecting
+from clients import Reconnecting
 from deployment import REPLY_S, Deployment, api, ctl, eventually, one_write
 from queues import clear_policy, expire_unused, set_policy
 from ways_in import Target, urls_of
-from ways_out import Acks, Gets, Transactions, WayOut
+from ways_out import PREFETCH, Acks, Gets, Transactions, WayOut
 
 TO_LAST = {"dead-letter-exchange": "amq.topic", "dead-letter-routing-key": "out"}
 SOON_FULL = {"max-length": 15, "overflow": "reject-publish"}
 HERE = "amqp://"
+# No consumer has room for so many messages. The client library's prefetch count is 100.
+BEYOND_PREFETCH = 250
 
 
 class Worker(Reconnecting):
@@ -206,6 +208,12 @@ class WaitingDeadLetters(FromFirst):
     keeps_order = False
     is_at_least_once = True
 
+    def __init__(self, scenario):
+        super().__init__(scenario)
+        # By default, an MQTT subscriber has room for all messages, so that none would wait.
+        for node in scenario.deployment.nodes:
+            node.settings.append(f"mqtt.prefetch={PREFETCH}")
+
     def connect(self):
         set_policy(self.node, self.scenario.last, SOON_FULL | {"max-length": 0})
         set_policy(self.node, "first", {"message-ttl": 0, "overflow": "reject-publish",
@@ -215,8 +223,11 @@ class WaitingDeadLetters(FromFirst):
     def after_event(self):
         # A consumer with room gets messages despite the limit, and then `first` may expire.
         with self.scenario.consumer.paused():
-            self.scenario.await_confirms(lambda: self.scenario.outstanding() > BACKLOG_MAX)
+            ledger = self.scenario.ledger
+            eventually(lambda: len(ledger.outstanding()) > BEYOND_PREFETCH or ledger.faults,
+                       "dead letters wait")
             expire_unused(self.node, "^first$")
+        assert "first" in self.scenario.deployment.lengths(), "the dead letters' queue has expired"
         clear_policy(self.node, self.scenario.last)
 
     def release(self, node):
