@@ -83,6 +83,13 @@ class Publisher(Reconnecting):
         self.hurries_until = self.confirmed + BURST
         time.sleep(0.025)
 
+    def note_close(self):
+        """The broker has closed the connection, and does not accept a new one yet."""
+        if self.way.resends_after_close:
+            for message in self.batch:
+                if not self.ledger.is_confirmed(message):
+                    self.ledger.sent(message)
+
     def confirm(self, message):
         self.confirmed += not self.ledger.is_confirmed(message)
         self.ledger.confirmed(message)

@@ -241,6 +241,7 @@ class Maintenance(Event):
             time.sleep(1)
         else:
             expire_unused(victim, ".*")
+        self.scenario.publisher.note_close()
         ctl(victim, end)
 
 

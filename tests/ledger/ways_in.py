@@ -60,6 +60,8 @@ class WayIn:
     is_exactly_once = False
     # The client sends messages again without telling.
     resends_by_itself = False
+    # The client does so once if a broker that keeps running closes its connection.
+    resends_after_close = False
 
     @staticmethod
     def headers(target, message):
@@ -236,6 +238,7 @@ class NetworkClient(WayIn):
 
 class EmbeddedClient(NetworkClient):
     resends_by_itself = False
+    resends_after_close = True
 
     def open(self, nodes):
         self.client = BorrowedClient(nodes[0])
