@@ -3,7 +3,7 @@
 import functools
 import itertools
 
-from backlogs import BACKLOGS
+from backlogs import BACKLOGS, LimitedBacklog
 from events import EVENTS
 from movers import MOVERS, RoundTrip
 from queues import KINDS, PLACES, RULES
@@ -18,6 +18,8 @@ MQTT = ("mqtt-qos1", "mqtt-qos2")
 DEDUPLICATING = ("deduplicating", "one-at-a-time")
 BETWEEN_BROKERS = ("drain", "remote-shovel")
 ROUND_TRIPS = tuple(name for name, mover in MOVERS.items() if issubclass(mover, RoundTrip))
+LIMITED = tuple(name for name, backlog in BACKLOGS.items() if issubclass(backlog, LimitedBacklog))
+FAILOVERS = ("stop", "rolling-restart", "kill", "hang", "hang-and-kill", "partition", "repair")
 
 
 def all_but(table, *rows):
@@ -32,6 +34,10 @@ CONFLICTS = [
     {"in": ("embedded",), "mover": BETWEEN_BROKERS},
     {"event": ("partition",), "place": ("single",)},
     {"event": ("repair", "rolling-restart"), "place": ("single", "local", "remote")},
+    # These backlogs need a change of leader that their workers outlive, and basic.get.
+    {"backlog": LIMITED, "place": ("single", "local", "remote")},
+    {"backlog": LIMITED, "event": all_but("event", "none", *FAILOVERS)},
+    {"backlog": LIMITED, "queue": ("single-active-consumer",)},
     # A backup has neither the unreplicated queues of other nodes, nor another broker's.
     {"event": ("backup",), "place": ("local", "remote")},
     {"event": ("backup",), "mover": BETWEEN_BROKERS},

@@ -83,11 +83,13 @@ class Scenario:
 
     def declare(self, name, stage, is_entry=False):
         """`stage` is 0 for the first queue's home, and 1 for the last queue's."""
+        self.declare_at(self.deployment.nodes[self.place.homes[stage]], name, is_entry)
+
+    def declare_at(self, node, name, is_entry=False):
         arguments = self.kind.arguments | (self.kind.entry_arguments if is_entry else {})
         if name != self.last and self.plan["queue"] == "stream":
             arguments = {}
-        api(self.deployment.nodes[self.place.homes[stage]], "PUT", f"/queues/%2F/{name}",
-            {"durable": True, "arguments": arguments})
+        api(node, "PUT", f"/queues/%2F/{name}", {"durable": True, "arguments": arguments})
         self.deployment.await_agreement()
 
     def bind(self, queue, key, exchange="amq.topic"):
@@ -115,7 +117,7 @@ class Scenario:
         except (AssertionError, Refused, RuntimeError, OSError) as failure:
             self.ledger.faults.append(f"the scenario cannot go on: {failure}"[:2000])
         finally:
-            threads = [self.publisher, *self.consumers, *self.mover.threads]
+            threads = [self.publisher, *self.consumers, *self.mover.threads, *self.backlog.threads]
             if self.ledger.faults:
                 self.ledger.faults += [f"the last failure of the {type(one).__name__.lower()}: "
                                        f"{one.failures[-1]}" for one in threads if one.failures]
@@ -151,6 +153,7 @@ class Scenario:
         time.sleep(self.random.random() * 0.2)
         is_exercised = bool(self.ledger.outstanding()) and self.event.is_real
         self.ledger.note_event(f"{self.plan['event'].upper()} of {self.victim.name} BEGINS")
+        self.backlog.before_event()
         self.publisher.burst()
         self.event.happen(self.deployment, self.victim)
         self.ledger.note_event("IT ENDS")
