@@ -12,6 +12,7 @@ leveret_library(leveret_client
         local_host.cc
         local_session.cc
         network_host.cc
+        pending_acks.cc
         publisher.cc
         requests.cc
         source.cc

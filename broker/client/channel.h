@@ -2,17 +2,13 @@
 // so nothing that was meant for this one can reach its successor.
 #pragma once
 
+#include "broker/client/pending_acks.h"
 #include "broker/client/transport.h"
 
 #include <atomic>
 #include <deque>
 
 namespace lvt::api {
-
-struct PendingSettle {
-    /// The first message that waits for the settle sets this.
-    std::optional<Milliseconds> awaited_until;
-};
 
 /// Only the loop's thread may use it, except for is_open(). Once it has ended, it sends nothing.
 class Channel {
@@ -53,8 +49,7 @@ public:
 
     /// The events may own what they refer to, since they are dropped when the channel ends.
     Events events;
-    /// It expires when the broker has answered the commit of the last plain settle.
-    std::weak_ptr<PendingSettle> pending_settle;
+    PendingAcks pending_acks;
 
 private:
     void send(amqp::Method method);

@@ -274,12 +274,13 @@ void ClientState::get(
 bool ClientState::settle(
     const Received& delivery, Verdict verdict, std::optional<Milliseconds> delay) {
     if (is_forked() || !delivery.source->channel->is_open()) return false;
-    // Only a retry needs the message.
+    // Only a retry and PendingAcks need the message.
     Settlement settlement{
         verdict == Verdict::retry ? delivery
                                   : Received{{delivery.tag}, delivery.source, delivery.offset},
         verdict,
         delay};
+    if (delivery.source->is_transactional) settlement.delivery.message = delivery.message;
     const std::lock_guard lock(mutex_);
     if (ending_) return false;
     enqueue(std::move(settlement));

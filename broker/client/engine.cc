@@ -1,5 +1,7 @@
 #include "broker/client/engine.h"
 
+#include "protocol/amqp/properties.h"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -115,23 +117,17 @@ void Engine::close(std::optional<Milliseconds> deadline, Done done) {
     continue_close();
 }
 
-Engine::PendingSettles Engine::await_settles() {
-    PendingSettles out;
-    for (const auto& [number, channel] : channels_) {
-        const auto settle = channel->pending_settle.lock();
-        if (!settle) continue;
-        if (!settle->awaited_until) settle->awaited_until = now() + timeout_ / 2;
-        out.push_back(settle);
-    }
-    return out;
+void Engine::add_ack_waits(ByteView properties, AckWaits& waits) {
+    if (!amqp::Properties(properties).headers()) return;
+    const Milliseconds until = now() + timeout_ / 2;
+    for (const auto& [number, channel] : channels_)
+        if (auto wait = channel->pending_acks.wait_of(properties, until))
+            waits.push_back(std::move(*wait));
 }
 
-bool Engine::waits_for(const PendingSettles& settles) {
-    const auto is_awaited = [this](const auto& one) {
-        const auto settle = one.lock();
-        return settle && now() < settle->awaited_until;
-    };
-    if (std::ranges::none_of(settles, is_awaited)) return false;
+bool Engine::waits_for(const AckWaits& waits) {
+    const auto lasts = [this](const auto& one) { return !one.ack.expired() && now() < one.until; };
+    if (std::ranges::none_of(waits, lasts)) return false;
     wake_at(now() + Milliseconds(1));
     return true;
 }

@@ -69,12 +69,11 @@ public:
     /// These two require a connection.
     Transport& transport() { return *transport_; }
     Result<ChannelPtr> open_channel();
-    /// A message must not overtake an earlier ack, which may free its deduplication ID. It waits
-    /// for half of the timeout at most, because it may be for another queue than a stalled ack.
-    using PendingSettles = std::vector<std::weak_ptr<PendingSettle>>;
-    PendingSettles await_settles();
+    using AckWaits = std::vector<PendingAcks::Wait>;
+    /// Adds the pending acks that a message with these properties must not overtake.
+    void add_ack_waits(ByteView properties, AckWaits& waits);
     /// Returns true, and makes the jobs advance soon, if one of them is still awaited.
-    bool waits_for(const PendingSettles& settles);
+    bool waits_for(const AckWaits& waits);
     /// Returns a channel without state, which no other job uses until give_back().
     Result<ChannelPtr> borrow_channel();
     void give_back(const ChannelPtr& channel);

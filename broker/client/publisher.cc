@@ -52,9 +52,7 @@ void Publisher::publish(Publication&& publication) {
     publication.id = ++last_id_;
     // The broker removes BCC, so a return cannot be told from that of a similar message.
     publication.goes_alone = publication.message.has_bcc && publication.message.mandatory;
-    // Only a header can hold an ID.
-    if (amqp::Properties(publication.message.properties).headers())
-        publication.earlier_acks = engine_.await_settles();
+    engine_.add_ack_waits(publication.message.properties, publication.earlier_acks);
     ++unfinished_;
     if (publication.deadline < earliest_) engine_.wake_at(earliest_ = publication.deadline);
     const Bytes& exchange = publication.message.exchange;

@@ -17,7 +17,7 @@ struct Publication {
     std::uint64_t id = 0;
     /// No other message is unconfirmed on the channel together with this one.
     bool goes_alone = false;
-    Engine::PendingSettles earlier_acks = {};
+    Engine::AckWaits earlier_acks = {};
 };
 
 class Publisher final : public Job {

@@ -1,7 +1,5 @@
 #include "broker/client/requests.h"
 
-#include "protocol/amqp/properties.h"
-
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -200,9 +198,10 @@ private:
 class CommitRequest final : public Request<void> {
 public:
     CommitRequest(Engine& engine, Commit commit, Finished done)
-        : Request(engine, std::move(done)),
-          commit_(std::move(commit)),
-          earlier_acks_(has_headers(commit_) ? engine.await_settles() : Engine::PendingSettles()) {}
+        : Request(engine, std::move(done)), commit_(std::move(commit)) {
+        for (const Outgoing& message : commit_.messages)
+            engine.add_ack_waits(message.properties, earlier_acks_);
+    }
 
     bool is_busy() const override { return true; }
 
@@ -213,12 +212,6 @@ public:
     }
 
 private:
-    static bool has_headers(const Commit& commit) {
-        return std::ranges::any_of(commit.messages, [](const Outgoing& one) {
-            return amqp::Properties(one.properties).headers().has_value();
-        });
-    }
-
     void send() override {
         if (is_sent_ || (!commit_.messages.empty() && !engine().transport().can_publish())) return;
         if (engine().waits_for(earlier_acks_)) return;
@@ -298,7 +291,7 @@ private:
     }
 
     Commit commit_;
-    const Engine::PendingSettles earlier_acks_;
+    Engine::AckWaits earlier_acks_;
     std::vector<std::unique_ptr<Received>> acked_;
     bool is_sent_ = false;
 };

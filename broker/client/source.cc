@@ -1,7 +1,6 @@
 #include "broker/client/source.h"
 
 #include "broker/client/publisher.h"
-#include "protocol/amqp/properties.h"
 
 namespace lvt::api {
 
@@ -9,11 +8,10 @@ void Source::settle(const Received& delivery, Verdict verdict) {
     // RabbitMQ's streams take only acks, and the other verdicts mean the same there.
     channel->settle(delivery.tag, delivery.offset ? Verdict::ack : verdict);
     if (is_transactional) {
-        const auto token = std::make_shared<PendingSettle>();
-        // Only a header can hold an ID, and a requeue frees none.
-        if ((verdict == Verdict::ack || verdict == Verdict::discard) &&
-            (!delivery.message || amqp::Properties(delivery.message->properties()).headers()))
-            channel->pending_settle = token;
+        const bool frees_id = verdict == Verdict::ack || verdict == Verdict::discard;
+        const auto token = frees_id && delivery.message
+                               ? channel->pending_acks.add(delivery.message->properties())
+                               : nullptr;
         commit(delivery.source, [token](const Result<void>&, bool) {});
     }
     if (channel->is_open()) on_settled(delivery);

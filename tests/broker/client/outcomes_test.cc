@@ -208,18 +208,21 @@ TEST(Publishes, DoNotOvertakeAnAckThatWaitsBehindACommit) {
     for (int id = 0; id < kJobs; ++id) EXPECT_TRUE(got.take().ack());
 }
 
-TEST(Publishes, DoNotTimeOutBehindAnAckWithoutAMajority) {
+TEST(Publishes, TimeOutBehindAStalledAckOnlyIfTheyHaveItsId) {
     TestBroker cluster = TestBroker::start({.like = "leveret", .nodes = 3}).value();
     Collector<Delivery> got;
-    Client client = cluster.connect({.timeout = 8s}).value();
+    Client client = cluster.connect({.timeout = 6s}).value();
     client.declare_queue("jobs", {.arguments = {{"x-queue-type", "quorum"}}}).value();
     client.declare_queue("local", {.exclusive = true}).value();
     const Consumer worker = client.consume("jobs", {.transactional = true}, got.sink()).value();
-    client.publish({"", "jobs", "", {.headers = {{"trace", 1}}}}).value();
+    client.publish({"", "jobs", "", {.headers = {{"x-deduplication-header", 1}}}}).value();
     Delivery job = got.take();
     for (const unsigned node : {1, 2}) cluster.node(node).crash();
     job.ack();
-    EXPECT_TRUE(client.publish({"", "local", "", {.headers = {{"trace", 1}}}}));
+    EXPECT_TRUE(client.publish({"", "local", "", {.headers = {{"x-deduplication-header", 2}}}}));
+    EXPECT_EQ(
+        code_of(client.publish({"", "local", "", {.headers = {{"x-deduplication-header", 1}}}})),
+        ErrorCode::timeout);
     (void)client.close(1ms);
 }
 
