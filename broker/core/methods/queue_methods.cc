@@ -209,10 +209,8 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) 
     if (known && !known->here && remote_.wait_for_deletion(channel, *known, method)) return {};
     // The client's node has yet to learn that the queue is deleted.
     if (!known && remote_.return_to_origin(channel)) return {};
-    // A node of an earlier version would repeat its client's declaration as a passive one.
-    const bool can_repeat =
-        !sessions_.is_forwarded(session) || core_.topology.supports(FeatureLevel::v0_5);
-    if (known && known->going && can_repeat && !sessions_.is_draining())
+    if (known && known->going && remote_.can_repeat_declaration(session) &&
+        !sessions_.is_draining())
         return declare_after_deletion(channel, *known, method), Done();
     if (known && wait_for_consumers(sessions_, channel, *known, method, core_.now.monotonic))
         return {};

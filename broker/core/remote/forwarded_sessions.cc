@@ -203,6 +203,11 @@ Result<void> ForwardedSessions::handle(RemoteNode&, PeerDirectReply& item) {
     return {};
 }
 
+cluster::NodeId ForwardedSessions::origin_of(const SessionState& session) const {
+    const Guest& forwarded = slots_[session.id.slot];
+    return forwarded.peer ? forwarded.peer->id : cluster::NodeId{};
+}
+
 bool ForwardedSessions::send_not_leader(const ChannelState& channel) {
     const Guest& forwarded = slots_[channel.session->id.slot];
     if (!forwarded.peer || !takes_claims(*forwarded.peer)) return false;

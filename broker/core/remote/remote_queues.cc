@@ -132,6 +132,10 @@ Done RemoteQueues::declare(ChannelState& channel, const QueueEntry& queue, bool 
     return asked;
 }
 
+bool RemoteQueues::can_repeat_declaration(const SessionState& session) const {
+    return leader_wait_.can_repeat_declaration(session);
+}
+
 bool RemoteQueues::return_to_origin(const ChannelState& channel) {
     return leader_wait_.return_to_origin(channel);
 }

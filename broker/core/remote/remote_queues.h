@@ -38,6 +38,7 @@ public:
     static void cancel_auto_acks(SessionState& session);
     /// See LeaderWait::return_to_origin().
     bool return_to_origin(const ChannelState& channel);
+    bool can_repeat_declaration(const SessionState& session) const;
     /// See LeaderWait::wait_for_deletion().
     bool wait_for_deletion(
         ChannelState& channel, const QueueEntry& queue, const amqp::Method& method);
