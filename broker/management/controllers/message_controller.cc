@@ -107,9 +107,10 @@ private:
 void respond_with_previews(
     const CallPtr& call, const AdminReply& reply, std::uint64_t payload_max) {
     const auto text = std::make_shared<PreviewListText>(reply.seen, payload_max);
-    call->respond([text] {
+    // Another member takes its answer in one piece.
+    call->respond([text, is_whole = call->for_member.has_value()] {
         http::Response response{200, {}, "application/json", text->next_part()};
-        for (int part = 0; part < 2; ++part) {
+        for (int part = 0; is_whole || part < 2; ++part) {
             const std::string more = text->next_part();
             response.body += more;
             if (more.empty()) return response;

@@ -297,6 +297,16 @@ class QueueMessagesTest(ManagementCase):
 
 
 class OfOtherNodesTest(ListingCase):
+    def test_a_long_peek_arrives_whole(self):
+        first, second = self.nodes[:2]
+        self.declared(first, "long")
+        message = {"routing_key": "long", "properties": {}, "payload": "x" * 10_000,
+                   "payload_encoding": "string"}
+        for _ in range(50):
+            self.http(first, "exchanges/%2F/amq.default/publish", "POST", message)
+        status, seen = self.http(second, "queues/%2F/long/peek", "POST", {"count": 50})
+        self.assertEqual((200, 50), (status, len(seen["messages"])))
+
     def test_any_node_does_it_at_the_queues_home(self):
         first, second = self.nodes[:2]
         self.declared(first, "far", messages=3)
