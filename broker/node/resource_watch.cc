@@ -73,9 +73,7 @@ void ResourceWatch::check() {
     alarm.disk_is_full = alarm.disk && hooks_.store_lacks_spare && hooks_.store_lacks_spare();
     alarm.memory = memory_is_short();
     alarm.spares_small = alarm.memory && spares_small();
-    alarm.spares_links = alarm.any() && !alarm.disk_is_full &&
-                         (!alarm.memory || links_hold_memory_alarm()) &&
-                         (!alarm.disk || links_hold_disk_alarm());
+    alarm.spares_links = alarm.memory && spares_links();
     report(alarm);
     schedule();
 }
@@ -154,18 +152,10 @@ bool ResourceWatch::spares_small() const {
            memory_used_bytes() < limit + limit / 2;
 }
 
-bool ResourceWatch::links_hold_memory_alarm() const {
+bool ResourceWatch::spares_links() const {
     const std::uint64_t links = hooks_.link_bytes ? hooks_.link_bytes() : 0;
     return links > 0 && limits_.memory_bytes >= kSparingLimitMin &&
            memory_used_bytes() <= limits_.memory_bytes + links;
-}
-
-bool ResourceWatch::links_hold_disk_alarm() const {
-    const std::uint64_t spilled = hooks_.spilled_bytes ? hooks_.spilled_bytes() : 0;
-    if (spilled == 0 || (hooks_.store_is_full && hooks_.store_is_full())) return false;
-    const Result<Volume> volume = volume_of(limits_.data_dir);
-    return volume.has_value() &&
-           volume->free_bytes + spilled >= limits_.disk_free_bytes + limits_.disk_reserve_bytes;
 }
 
 AlarmState ResourceWatch::check_disk() {
@@ -177,9 +167,11 @@ AlarmState ResourceWatch::check_disk() {
     if (volume.has_error()) return {};
     const std::uint64_t reserve = limits_.disk_reserve_bytes;
     const std::uint64_t needed = limits_.disk_free_bytes + reserve;
-    disk_left_bytes_ = volume->free_bytes > needed ? volume->free_bytes - needed : 0;
+    // Spill files may use half of the reserve, because an alarm would block the links that free them.
+    const std::uint64_t spilled = hooks_.spilled_bytes ? hooks_.spilled_bytes() : 0;
+    const std::uint64_t free = volume->free_bytes + std::min(spilled, reserve / 2);
+    disk_left_bytes_ = free > needed ? free - needed : 0;
     // What a compaction takes and gives back is no reason to let publishers go and stop them again.
-    const std::uint64_t free = volume->free_bytes;
     const bool is_short = alarm_.disk ? free <= disk_alarm_bytes() : free < needed;
     return {.disk = is_short, .disk_is_critical = is_short && free < kCriticalFreeBytes + reserve};
 }

@@ -97,8 +97,7 @@ private:
     /// Returns the fields of the alarm that are about the disk.
     AlarmState check_disk();
     bool spares_small() const;
-    bool links_hold_memory_alarm() const;
-    bool links_hold_disk_alarm() const;
+    bool spares_links() const;
     void report(AlarmState now_on);
 
     WatchLimits limits_;

@@ -100,7 +100,7 @@ void FlowControl::refresh() {
     alarm.spares_small = own_alarm_.spares_small && alarm.memory == own_alarm_.memory;
     for (const auto& [id, peer] : peers_.all()) {
         alarm.spares_small &= !peer->alarm.memory;
-        alarm.spares_links &= !peer->alarm.any();
+        alarm.spares_links &= !peer->alarm.memory;
     }
     if (alarm == core_.alarm) return;
     if (!core_.alarm.any()) {
@@ -133,11 +133,11 @@ void FlowControl::on_memory_short(std::uint64_t excess_bytes) {
     spares_workers_ = workers_hold_alarm;
 }
 
-/// Returns true if only the connection's publishes let it free what has caused the alarm.
+/// Returns true if only the connection's publishes let it free the memory that has caused the alarm.
 /// A link, like a worker, acknowledges a message after it has published it or its result.
 bool FlowControl::is_exempt(const SessionState& session) const {
-    if (core_.alarm.spares_links && session.mechanism == kDirectMechanism) return true;
     if (core_.alarm.disk) return false;
+    if (core_.alarm.spares_links && session.mechanism == kDirectMechanism) return true;
     return (spares_workers_ || message_bytes(core_) < worker_ceiling_bytes_) && own_alarm_.memory &&
            bytes_in_work(session) > 0;
 }

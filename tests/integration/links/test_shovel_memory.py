@@ -176,7 +176,7 @@ class Memory(unittest.TestCase):
         # Without the spilled bodies, the volume would be 20 MB above the alarm.
         usage = shutil.disk_usage(volume.directory)
         near.ctl("set_disk_free_limit", str(usage.free - usage.total // 8 + 40 * MB))
-        eventually(lambda: near.do("GET", "/nodes")[0]["disk_free_alarm"])
+        near.ctl("check_local_alarms")
         near.do("DELETE", "/policies/%2F/p")
         self.assertEqual(10, len(receive(target, 10)))
 
