@@ -181,7 +181,9 @@ void move(const CallPtr& call) {
     if (all + counted + call->body.contains("positions") != 1)
         return call->bad_request(
             "exactly one of positions, count and all must select the messages");
-    if (!call->text_field("search").value_or("").empty() && !call->body.contains("positions"))
+    const json::value* const search = call->body.if_contains("search");
+    if (search && !search->is_null() && call->text_field("search") != "" &&
+        !call->body.contains("positions"))
         return call->bad_request("a move cannot search; select the messages by their positions");
     if (!read_positions(call, request)) return;
     const auto count = number_or(call, "count", ~std::uint64_t{0});

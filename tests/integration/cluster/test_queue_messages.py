@@ -166,6 +166,7 @@ class QueueMessagesTest(ManagementCase):
             {"all": True, "to": "none"},
             {"all": True, "to": "tasks"},
             {"all": True, "search": "x", "drop": True},
+            {"all": True, "search": 17, "drop": True},
             {"count": -1, "drop": True},
         ):
             with self.subTest(body):
