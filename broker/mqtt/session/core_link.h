@@ -13,6 +13,8 @@ inline constexpr ChannelId kPublishChannel{1};
 inline constexpr ChannelId kTopologyChannel{2};
 /// It has the consumers, and writes the state of a session together with their acks.
 inline constexpr ChannelId kConsumeChannel{3};
+/// It checks the permission for a delayed will when the connection ends.
+inline constexpr ChannelId kWillChannel{4};
 
 class CoreLink {
 public:

@@ -178,6 +178,8 @@ void Session::take_effect(const LaneEffect& effect) {
         on_closed_in_core(*closed);
     else if (state_ < State::ended)
         std::visit([this](const auto& one) { apply(one); }, effect);
+    else if (Will::is_refusal(effect))
+        will_.reset();
     finish_event();
 }
 

@@ -86,6 +86,7 @@ void Session::close_in_core() {
     }
     // The queues may belong to a newer connection by now.
     if (!context_.host.has_paused(verified_at_, context_.now.monotonic)) queues_.close();
+    if (will_) will_->check_again(context_);
     context_.core.close(outbox_.close());
 }
 

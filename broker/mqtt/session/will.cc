@@ -1,5 +1,7 @@
 #include "broker/mqtt/session/will.h"
 
+#include "broker/auth/access.h"
+#include "broker/core/message/publish_check.h"
 #include "broker/mqtt/mapping/names.h"
 
 #include <algorithm>
@@ -57,6 +59,25 @@ bool Will::publish(Context& context, Inbox& inbox) const {
     // Only a permitted will is stored.
     inbox.publish_will(will_.packet(), is_stored);
     return true;
+}
+
+void Will::check_again(Context& context) const {
+    if (is_published || will_.delay_s == 0) return;
+    Bytes key(ShortText::key_of(will_.topic, context.config)->view());
+    context.link.perform(
+        refused_publish(
+            context.config.exchange,
+            std::move(key),
+            {amqp::ReplyCode::precondition_failed, "a permission check"}),
+        nullptr,
+        kWillChannel);
+}
+
+bool Will::is_refusal(const LaneEffect& effect) {
+    const auto* const failed = std::get_if<ChannelFailed>(&effect);
+    return failed && failed->channel == kWillChannel &&
+           failed->error->code == amqp::ReplyCode::access_refused &&
+           failed->error->text.find(kBackendFailed) == Bytes::npos;
 }
 
 void Will::enqueue(Context& context, Inbox& inbox) const {

@@ -112,6 +112,13 @@ class Closes(ClosesCase):
         self.device(will_delay_s=1).close()
         eventually(self.depths, lambda found: found == [0, 1])
 
+    def test_a_delayed_will_is_dropped_if_its_permission_was_withdrawn(self):
+        client = self.device(will_delay_s=1)
+        self.service.answer = lambda kind, fields: "deny" if kind == "topic" else "allow"
+        client.close()
+        eventually(lambda: self.get("/mqtt/clients/%2F/device")["will"] is None)
+        self.assertEqual([0, 0], self.depths())
+
     def test_a_will_behind_a_forbidden_publish_is_published(self):
         self.end_after_forbidden_publish(self.device(will_delay_s=0))
         eventually(self.depths, lambda found: found == [0, 1])
