@@ -28,7 +28,6 @@ std::shared_ptr<const void> PendingAcks::add(ByteView properties) {
         if (entry != ids->end()) ids->erase(entry);
     });
     last_ = ack;
-    awaited_until_.reset();
     return ack;
 }
 
@@ -38,8 +37,11 @@ std::optional<PendingAcks::Wait> PendingAcks::wait_of(ByteView properties, Milli
     if (!headers) return std::nullopt;
     if (const auto id = deduplication_id_in(*headers); id && ids_->contains(*id))
         return Wait{last_, Milliseconds::max()};
-    if (!awaited_until_) awaited_until_ = until;
-    return Wait{last_, *awaited_until_};
+    if (awaited_.expired()) {
+        awaited_ = last_;
+        awaited_until_ = until;
+    }
+    return Wait{last_, awaited_until_};
 }
 
 }  // namespace lvt::api

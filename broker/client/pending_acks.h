@@ -28,8 +28,9 @@ public:
 private:
     /// The broker answers in order, so the last ack stands for all.
     std::weak_ptr<const void> last_;
-    /// The first message that waits for the last ack sets this.
-    std::optional<Milliseconds> awaited_until_;
+    /// While this ack is unanswered, all limited waits end at the same time.
+    std::weak_ptr<const void> awaited_;
+    Milliseconds awaited_until_{0};
     std::shared_ptr<std::multiset<Bytes>> ids_ = std::make_shared<std::multiset<Bytes>>();
 };
 
