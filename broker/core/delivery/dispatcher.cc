@@ -77,6 +77,12 @@ void Dispatcher::drop_expired_for_get(Queue& queue) {
            queue_limits_.is_blocked_by_expired(queue);
 }
 
+bool Dispatcher::withholds_from_get(Queue& queue) {
+    constexpr std::uint64_t kHarmlessBytes = std::uint64_t{1} << 20;
+    const bool feeds_alarm = core_.alarm.memory && queue.unacked_body_bytes > kHarmlessBytes;
+    return feeds_alarm ? withholds_first(queue) : queue_limits_.is_blocked_by_expired(queue);
+}
+
 bool Dispatcher::may_deliver(const Queue& queue) const {
     return !core_.commits.keeps(queue) || queue.record.delivering();
 }

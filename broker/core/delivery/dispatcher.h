@@ -70,8 +70,10 @@ public:
 
     /// Drops the expired messages that the queue's run has left, because no consumer waits for it.
     void drop_expired_for_get(Queue& queue);
-    /// Returns true if no client may get the first message until there is memory or disk space.
+    /// Returns true if no consumer may get the first message until there is memory or disk space.
     bool withholds_first(Queue& queue);
+    /// An empty answer can end a client's work, so retries stop a basic.get only in a memory alarm.
+    bool withholds_from_get(Queue& queue);
 
 private:
     /// Returns whether the queue must wait for some of its delayed retries, because those of all

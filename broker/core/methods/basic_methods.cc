@@ -399,7 +399,7 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
     }
     queue_limits_.touch(queue);
     if (queue.needs_limit_checks && !core_.clock.is_held()) dispatcher_.drop_expired_for_get(queue);
-    if (queue.order.ready() == 0 || (!queue.behind && dispatcher_.withholds_first(queue))) {
+    if (queue.order.ready() == 0 || (!queue.behind && dispatcher_.withholds_from_get(queue))) {
         count_get_empty(queue, channel);
         sessions_.reply(channel, amqp::BasicGetEmpty{});
         return {};

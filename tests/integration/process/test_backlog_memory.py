@@ -81,14 +81,14 @@ class WithStore(BacklogCase):
         eventually(lambda: self.rows("list_queues", "messages_ram")[0]["messages_ram"],
                    lambda count: count < 300)
 
-    def test_a_get_returns_no_new_job_while_too_many_wait_for_a_retry(self):
+    def test_retries_stop_a_get_only_during_a_memory_alarm(self):
         channel = self.fill_jobs(150, {"x-queue-type": "quorum", "x-delayed-retry-type": "all",
                                        "x-delayed-retry-min": 3_600_000})
-        failed = 0
-        while job := channel.basic_get("jobs")[0]:
-            channel.basic_reject(job.delivery_tag)
-            failed += 1
-        self.assertIn(failed, range(1, 150))
+        self.ctl("set_vm_memory_high_watermark", "absolute", "64MiB")
+        for _ in range(140):
+            channel.basic_reject(channel.basic_get("jobs")[0].delivery_tag)
+        self.ctl("set_vm_memory_high_watermark", "absolute", "10MiB")
+        self.assertIsNone(channel.basic_get("jobs")[0])
 
     def test_an_overflow_makes_few_dead_letters_while_the_disk_hangs(self):
         def dead_letters():
