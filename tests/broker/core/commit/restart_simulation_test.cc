@@ -184,10 +184,13 @@ private:
             if (name != "x-death") continue;
             amqp::ArrayView(*value.array()).for_each([&](const amqp::FieldValue& death) {
                 const amqp::TableView told(*death.table());
+                ByteView reason = *told.find("reason")->string();
+                // An expired message in an overflowing queue gets either reason, depending on whether it is in memory.
+                if (reason == "maxlen" && told.find("original-expiration")) reason = "expired";
                 out += fmt::format(
                     " {}/{}/{}",
                     *told.find("queue")->string(),
-                    *told.find("reason")->string(),
+                    reason,
                     *told.find("count")->integer());
             });
         }
