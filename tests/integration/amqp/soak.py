@@ -1,15 +1,15 @@
 #!/usr/bin/env python3
-"""Churns one durable broker, and fails if its memory, threads, descriptors or files grow.
+"""Minutes of churn against one durable broker; fails when its memory, threads, descriptors or files grow.
 
     tests/integration/run amqp/soak.py [--minutes 10]
 
-Every round makes and drops connections, channels, queues, bindings and consumers, publishes
-with and without confirms, acks, rejects, leaves messages behind for the next round, and breaks
-connections off.
+Every round makes and drops connections, channels, queues, bindings and consumers, publishes with and without
+confirms, acks, rejects, leaves messages behind for the next round, and breaks connections off.
 """
 
 import argparse
 import faulthandler
+import os
 import random
 import shutil
 import sys
