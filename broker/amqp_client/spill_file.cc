@@ -30,13 +30,17 @@ OwnedFd open_unnamed(const std::string& directory) {
 }
 
 /// Spilled bytes must not raise the disk alarm, which would block the links that free them.
-bool has_disk_room(const OwnedFd& file, std::uint64_t bytes, std::uint64_t alarm_bytes) {
+bool has_disk_room(const OwnedFd& file, std::uint64_t bytes, const SpillPlace& place) {
     struct statvfs volume {};
     // A file system that reports no size has no limit, or fails the write.
     if (::fstatvfs(file.get(), &volume) != 0 || volume.f_blocks == 0) return true;
     const std::uint64_t spared = std::min<std::uint64_t>(
         kSparedDiskBytes, volume.f_blocks * volume.f_frsize / kSparedDiskDivisor);
-    return volume.f_bavail * volume.f_frsize >= bytes + std::max(spared, alarm_bytes + spared / 8);
+    const bool counts_for_alarm =
+        place.allowance_bytes > 0 && place.used_bytes + bytes > place.allowance_bytes;
+    const std::uint64_t margin = counts_for_alarm ? kSparedDiskBytes : spared / 8;
+    return volume.f_bavail * volume.f_frsize >=
+           bytes + std::max(spared, place.alarm_bytes + margin);
 }
 
 /// Repeats pread() or pwrite() until all bytes are done.
@@ -59,14 +63,17 @@ bool SpillPlace::is_short() const {
            volume.f_bavail * volume.f_frsize < alarm_bytes;
 }
 
-std::uint64_t SpillPlace::used_bytes() const {
-    std::uint64_t bytes = 0;
+bool SpillPlace::is_crowded() const {
+    return allowance_bytes > 0 && used_bytes > allowance_bytes / 2;
+}
+
+void SpillPlace::measure() {
+    used_bytes = 0;
     for (const auto& one : files) {
         struct stat status {};
         if (const auto file = one.lock(); file && ::fstat(file->get(), &status) == 0)
-            bytes += static_cast<std::uint64_t>(status.st_size);
+            used_bytes += static_cast<std::uint64_t>(status.st_size);
     }
-    return bytes;
 }
 
 std::optional<Bytes> SpilledBytes::read() const {
@@ -88,11 +95,11 @@ std::shared_ptr<const SpilledBytes> SpillFile::write(ByteView bytes) {
         std::erase_if(place_.files, [](const auto& one) { return one.expired(); });
         place_.files.push_back(file_);
     }
-    if (!has_disk_room(*file, bytes.size(), place_.alarm_bytes))
-        return fail("the disk is nearly full");
+    if (!has_disk_room(*file, bytes.size(), place_)) return fail("the disk is nearly full");
     if (!complete_io(::pwrite, *file, bytes.data(), bytes.size(), end_))
         return fail(std::strerror(errno));
     place_.error.clear();
+    place_.used_bytes += bytes.size();
     const std::uint64_t offset = std::exchange(end_, end_ + bytes.size());
     return std::make_shared<const SpilledBytes>(
         SpilledBytes{std::move(file), offset, bytes.size(), std::hash<ByteView>()(bytes)});

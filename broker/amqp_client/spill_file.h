@@ -33,14 +33,19 @@ struct SpillPlace {
     std::string directory;
     /// There may be a disk alarm when less than this is free.
     std::uint64_t alarm_bytes = 0;
+    /// The disk alarm counts this much of the files as free space. 0 means that it watches no disk.
+    std::uint64_t allowance_bytes = 0;
+    /// This is the size of the open files at the last measure(), plus the writes since then.
+    std::uint64_t used_bytes = 0;
     /// Says why the last write has failed. It is empty after a success.
     std::string error;
     std::vector<std::weak_ptr<const OwnedFd>> files;
 
     /// Returns true if other files have grown so much that the spilled bytes should leave the disk.
     [[nodiscard]] bool is_short() const;
-    /// Returns the size of the files that are still open.
-    [[nodiscard]] std::uint64_t used_bytes() const;
+    /// Returns true if the files are so large that waiting links should take no further messages.
+    [[nodiscard]] bool is_crowded() const;
+    void measure();
 };
 
 class SpillFile {

@@ -167,9 +167,8 @@ AlarmState ResourceWatch::check_disk() {
     if (volume.has_error()) return {};
     const std::uint64_t reserve = limits_.disk_reserve_bytes;
     const std::uint64_t needed = limits_.disk_free_bytes + reserve;
-    // Spill files may use half of the reserve, because an alarm would block the links that free them.
     const std::uint64_t spilled = hooks_.spilled_bytes ? hooks_.spilled_bytes() : 0;
-    const std::uint64_t free = volume->free_bytes + std::min(spilled, reserve / 2);
+    const std::uint64_t free = volume->free_bytes + std::min(spilled, spill_allowance_bytes());
     disk_left_bytes_ = free > needed ? free - needed : 0;
     // What a compaction takes and gives back is no reason to let publishers go and stop them again.
     const bool is_short = alarm_.disk ? free <= disk_alarm_bytes() : free < needed;

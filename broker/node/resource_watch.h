@@ -79,6 +79,11 @@ public:
                    ? 0
                    : limits_.disk_free_bytes + limits_.disk_reserve_bytes / 4 * 5;
     }
+    /// Returns how much of the spill files counts as free space, because an alarm would block the
+    /// links that free them.
+    std::uint64_t spill_allowance_bytes() const {
+        return limits_.data_dir.empty() ? 0 : limits_.disk_reserve_bytes / 2;
+    }
     // As WatchLimits; looked at at once.
     void set_memory_limit(std::uint64_t bytes);
     void set_disk_free_limit(std::uint64_t bytes);

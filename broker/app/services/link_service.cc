@@ -79,6 +79,7 @@ public:
         std::error_code error;
         parts.spill_directory =
             config.data_dir.empty() ? std::filesystem::temp_directory_path(error) : config.data_dir;
+        parts.spill_allowance_bytes = node_.watch->spill_allowance_bytes();
         parts.disk_alarm_bytes = [this] { return node_.watch->disk_alarm_bytes(); };
         if (node_.member) join(*node_.member, parts);
         links_ = std::make_unique<LinkSupervisor>(std::move(parts));

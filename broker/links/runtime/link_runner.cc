@@ -59,6 +59,7 @@ LinkRunner::LinkRunner(Parts parts)
     : parts_(std::move(parts)), endpoints_(loop_, parts_.clock), timer_(loop_, [this] { tick(); }) {
     shared_->loop = &loop_;
     endpoints_.spill_place.directory = parts_.spill_directory;
+    endpoints_.spill_place.allowance_bytes = parts_.spill_allowance_bytes;
     endpoints_.connect_local = [this](bool trusted) { return connect_local(trusted); };
     thread_ = named_thread("links", [this] { run_guarded(loop_, parts_.on_fatal); });
 }
@@ -277,7 +278,8 @@ void LinkRunner::tick() {
     // A destination at this broker has a copy of each message that it has not confirmed.
     memory_bytes_ =
         2 * endpoints_.held_bytes + source_turns_.loaded_bytes + source_turns_.waiting_bytes;
-    spilled_bytes_ = endpoints_.spill_place.used_bytes();
+    endpoints_.spill_place.measure();
+    spilled_bytes_ = endpoints_.spill_place.used_bytes;
     std::erase_if(entries_, [](const auto& one) { return !one.second->link && !one.second->next; });
     timer_.arm_at_latest(now.monotonic + kRunnerTick, now.monotonic);
     const std::lock_guard lock(shared_->mutex);

@@ -27,6 +27,7 @@ public:
         FatalHandler on_fatal;
         /// Waiting links keep their messages in unnamed files here.
         std::string spill_directory;
+        std::uint64_t spill_allowance_bytes = 0;
     };
     struct Wanted {
         LinkPlan plan;

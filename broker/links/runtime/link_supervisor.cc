@@ -289,7 +289,8 @@ private:
                 parts.serve,
                 [this] { check(); },
                 parts.on_fatal,
-                parts.spill_directory});
+                parts.spill_directory,
+                parts.spill_allowance_bytes});
         runner_->apply(
             std::move(wanted), std::move(defined), parts.watermark(), parts.disk_alarm_bytes());
         return true;

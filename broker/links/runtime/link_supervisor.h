@@ -60,6 +60,8 @@ public:
         std::function<void(Error)> on_fatal = nullptr;
         /// Waiting links keep their messages in unnamed files here.
         std::string spill_directory = {};
+        /// The disk alarm counts this much of those files as free space.
+        std::uint64_t spill_allowance_bytes = 0;
         /// Returns the free bytes below which there may be a disk alarm.
         std::function<std::uint64_t()> disk_alarm_bytes = [] { return 0; };
         // These two are empty without a cluster.

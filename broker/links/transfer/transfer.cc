@@ -410,8 +410,7 @@ void Transfer::advance() {
     if (moved > 0) moved_at_ = context_.clock.now().monotonic;
     update_reservations(held_bytes_ - spilled_bytes_ + output_memory());
     if (large_body_ > 0 && !reservation_.is_reserved()) admit_body();
-    const bool full =
-        held_bytes_ > options_.held_bytes_max || context_.held_bytes > context_.held_bytes_max;
+    const bool full = holds_its_share() || context_.held_bytes > context_.held_bytes_max;
     if (source_) source_->pause_reading(full && !held_.empty() && !reservation_.is_reserved());
     if (moved > 0) events_.on_moved(moved);
     if (!refusal_ || in_flight_ > 0 || std::exchange(refusal_reported_, true)) return;

@@ -194,6 +194,7 @@ private:
     void widen_prefetch(std::uint64_t moved);
     void on_large_body(std::uint64_t size);
     void admit_body();
+    bool holds_its_share() const;
     void end_large_body();
     std::uint64_t output_memory() const;
     void update_reservations(std::uint64_t bytes);

@@ -47,8 +47,15 @@ void Transfer::admit_body() {
         too_large_ = large_body_;
         return fail_source({0, too_large_text(too_large_, context_.body_bytes_max), false});
     }
-    if (held > 0 && held_bytes_ > options_.held_bytes_max) return;
+    if (holds_its_share()) return;
     if (reservation_.reserve(large_body_, held)) source_->continue_body(true);
+}
+
+/// The rest of a crowded spill place is kept for the first messages of transfers. So only a transfer
+/// whose destination is confirming messages reads ahead then.
+bool Transfer::holds_its_share() const {
+    if (held_bytes_ > options_.held_bytes_max) return true;
+    return !held_.empty() && context_.spill_place.is_crowded() && (window_ == 1 || is_waiting());
 }
 
 void Transfer::end_large_body() {

@@ -157,10 +157,16 @@ class Memory(unittest.TestCase):
         eventually(lambda: spilled_bytes(roomy) == 0)
 
     def test_spilled_bodies_do_not_block_their_own_links(self):
+        self.check_that_spilling_raises_no_alarm("512m", per_link=1, size=6 * MB)
+
+    def test_waiting_links_do_not_fill_the_disk_by_reading_ahead(self):
+        self.check_that_spilling_raises_no_alarm("1g", per_link=100, size=MB // 10)
+
+    def check_that_spilling_raises_no_alarm(self, volume_size, per_link, size):
         if reason := small_volume.lacks():
             self.skipTest(reason)
         far = Leveret(self, "far")
-        volume = small_volume.SmallVolume(far.directory / "volume", "1g")
+        volume = small_volume.SmallVolume(far.directory / "volume", volume_size)
         self.addCleanup(volume.close)
         with mock.patch("tempfile.tempdir", str(volume.directory)):
             near = Leveret(self, "near", WATERMARK)
@@ -170,15 +176,19 @@ class Memory(unittest.TestCase):
         target.queue_declare("q", durable=True)
         for name in "abcdefghij":
             source.queue_declare(name)
-            source.basic_publish("", name, bytes(6 * MB))
+            for _ in range(per_link):
+                source.basic_publish("", name, bytes(size))
             shovel(near, name, far.uri, name, "amqp://")
-        eventually(lambda: spilled_bytes(near) >= 60 * MB)
+        spilled = 0
+        while spilled < 20 * MB or spilled < spilled_bytes(near):
+            spilled = eventually(lambda: spilled_bytes(near), lambda now: now >= 20 * MB)
+            time.sleep(2.5)
         # Without the spilled bodies, the volume would be 20 MB above the alarm.
         usage = shutil.disk_usage(volume.directory)
-        near.ctl("set_disk_free_limit", str(usage.free - usage.total // 8 + 40 * MB))
+        near.ctl("set_disk_free_limit", str(usage.free + spilled - usage.total // 8 - 20 * MB))
         near.ctl("check_local_alarms")
         near.do("DELETE", "/policies/%2F/p")
-        self.assertEqual(10, len(receive(target, 10)))
+        self.assertEqual(10 * per_link, len(receive(target, 10 * per_link)))
 
     def test_a_queue_does_not_expire_after_its_link_has_given_messages_back(self):
         peer, far = Leveret(self, "one", WATERMARK), Leveret(self, "far")
