@@ -32,7 +32,8 @@ class LeaderFaults(OperateCase):
         self.group.await_ready()
         self.channel(self.nodes[0]).queue_declare("q", durable=True, arguments=arguments)
         self.ctl(self.nodes[0], "await_online_quorum_plus_one")
-        self.await_leader(self.nodes[0])
+        # On a slow machine, an election may have moved the queue already.
+        self.make_leader(self.nodes[0])
 
     def start_with_faults(self):
         self.faults = HostFaults(self.directory)
@@ -55,6 +56,14 @@ class LeaderFaults(OperateCase):
                        for row in map(dict, json.loads(rows)))
         await_true(leads, self.logs)
 
+    def make_leader(self, node):
+        """A node with a disk alarm hands its queues to the one node without."""
+        for other in self.others(self.group, node):
+            self.ctl(other, "set_disk_free_limit", "1000000GB")
+        self.await_leader(node)
+        for other in self.others(self.group, node):
+            self.ctl(other, "set_disk_free_limit", "1MB")
+
     def test_a_leader_with_a_hung_or_full_disk_hands_over(self):
         self.start_with_faults()
         first, *others = self.nodes
@@ -62,15 +71,13 @@ class LeaderFaults(OperateCase):
         # Only a new leader can confirm this. On a slow machine an election may precede the
         # handover, so the test does not expect the handover's log line.
         self.channel(others[0]).basic_publish("", "q", b"confirmed", PERSISTENT)
+        self.await_leader(*others)
         first.await_log("the disk has not completed a write")
         self.assertIn("does not complete writes", self.ctl(first, "node_health_check", code=69))
         self.faults.set(hangs=False)
         first.await_log("the disk completes writes again")
 
-        self.await_leader(*others)
-        for node in others:
-            self.ctl(node, "set_disk_free_limit", "1000000GB")
-        self.await_leader(first)
+        self.make_leader(first)
         self.assertEqual(b"confirmed", self.channel(first).basic_get("q")[2])
 
     def test_a_leader_that_wakes_from_suspension_delivers_nothing_again(self):
@@ -108,12 +115,7 @@ class LeaderFaults(OperateCase):
         for node in (ahead, behind):
             self.channel(first).basic_publish(
                 "", "short", b"expires", pika.BasicProperties(delivery_mode=2, expiration="3000"))
-            # A node with a disk alarm hands its queues to the one node without.
-            for other in self.others(self.group, node):
-                self.ctl(other, "set_disk_free_limit", "1000000GB")
-            self.await_leader(node)
-            for other in self.others(self.group, node):
-                self.ctl(other, "set_disk_free_limit", "1MB")
+            self.make_leader(node)
             channel = self.channel(node)
             await_true(lambda channel=channel: channel.queue_declare(
                 "short", passive=True).method.message_count == 0, self.logs)
