@@ -46,6 +46,8 @@ void CoreState::dispatch(LaneIndex lane, Command& command) {
             return (void)access_.defer_before_vhost(lane, command);
         if constexpr (std::is_same_v<Command, Settle>) {
             if (channel->waiting) free_deferred_ids(core_, *channel, command);
+        } else if constexpr (std::is_same_v<Command, Attach>) {
+            if (channel->waiting) takeover_.reserve_ahead(*channel, command);
         }
         if (sessions_.deferred(*channel, command)) return access_.on_deferred(*channel);
         const auto run = [&] { dispatch_to_channel(*channel, command); };

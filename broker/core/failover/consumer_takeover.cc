@@ -30,6 +30,12 @@ void ConsumerTakeover::attach(ChannelState& channel, Attach& command) {
     core_.list_to_run(*queue);
 }
 
+void ConsumerTakeover::reserve_ahead(const ChannelState& channel, const Attach& command) {
+    const QueueEntry* const entry =
+        command.method ? channel.session->vhost->find_queue(command.method->queue) : nullptr;
+    if (entry && entry->here) (void)queue_limits_.reserve(*entry->here, command.claims->messages);
+}
+
 bool ConsumerTakeover::begin(ChannelState& channel, Attach& command) {
     const std::unique_ptr<amqp::BasicConsume> method = std::move(command.method);
     const QueueEntry* const entry = channel.session->vhost->find_queue(method->queue);

@@ -29,6 +29,9 @@ public:
 
     /// Requires that the channel is not paused.
     void attach(ChannelState& channel, Attach& command);
+    /// Reserves the messages of a command that must wait for its channel. Their queue does not wait,
+    /// and would otherwise deliver them again, or drop them for a TTL or a length limit.
+    void reserve_ahead(const ChannelState& channel, const Attach& command);
 
 private:
     /// Starts the consumer. Returns false if it cannot consume at this node.

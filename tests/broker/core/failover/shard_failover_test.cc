@@ -280,6 +280,26 @@ TEST_P(FailoverTest, CloseOkWaitsUntilRejectsReachTheNextLeader) {
     EXPECT_EQ(rest("dead"), numbers(0, 2));
 }
 
+TEST_P(FailoverTest, ALengthLimitSparesWhatAnyConsumerOfAChannelHolds) {
+    amqp::Table arguments;
+    arguments.add_long("x-max-length", 1);
+    declare_work(0, arguments);
+    // The consumers in front of the last one make the channel wait for their messages.
+    for (const ByteView name : {"a", "b", "c", "d", "work"}) {
+        if (name != "work") home.declare_queue(1, name);
+        client.consume(1, name, false, Bytes(name));
+        for (int number = 0; number < 3; ++number) {
+            publish_numbers(home, name, number, 1);
+            pass(100);
+        }
+    }
+    ASSERT_EQ(client.take_bodies().size(), 15U);
+    hand_over("work", 0, 2);
+    hand_over("work", 2, 0);
+    EXPECT_EQ(rest("dead"), std::vector<Bytes>{});
+    EXPECT_EQ(client.take_bodies(), std::vector<Bytes>{});
+}
+
 TEST_P(FailoverTest, AConsumerOutlastsALongLossOfTheMajority) {
     client.consume(1, "q");
     ASSERT_EQ(deliveries(client).size(), 3u);
