@@ -139,7 +139,7 @@ export function Browse({at, vhost, name, search, total, isStream, offset, time, 
   };
   /** @param {Api.Message} message */
   const sendBack = async message => {
-    if (await move(at, {positions: [message.position]}, {where_it_died: true})) done();
+    if (await move(at, {shown: [message]}, {where_it_died: true})) done();
   };
   return html`<${Trouble} refusal=${refusal}/>
     <div class="bar">${!isStream && html`<label class="check">

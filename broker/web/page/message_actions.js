@@ -4,6 +4,7 @@ import {html, useEffect, useState} from './libraries.js';
 import {Refusal, ask} from './api.js';
 import {path} from './address.js';
 import {counted, number} from './format.js';
+import {SHOWN_BYTES} from './message.js';
 import {act, confirmed, opened} from './parts.js';
 
 /** @import {EventAt, OnForm, OnInput} from './events.js' */
@@ -13,11 +14,32 @@ import {act, confirmed, opened} from './parts.js';
 const NAMES = 20;
 
 /**
- * Which messages, and where to, as the HTTP API has them.
- * @typedef {{positions: number[]} | {count: number} | {all: true}} Which
+ * Which messages, and where to.
+ * @typedef {{shown: Api.Message[]} | {count: number} | {all: true}} Which
  * @typedef {{to: string} | {where_it_died: true} | {drop: true}} Where
  * @typedef {'chosen' | 'first' | 'all'} Choice
  */
+
+/** @param {Api.Message} message */
+const contentOf = message =>
+  JSON.stringify([message.exchange, message.routing_key, message.payload_bytes, message.payload]);
+
+/**
+ * Returns the positions of the messages. It refuses if another message has taken one of them, as
+ * can happen after a restart or in a recreated queue.
+ * @param {string} at
+ * @param {Api.Message[]} shown
+ */
+async function positionsOf(at, shown) {
+  for (const one of shown) {
+    const body = {count: 1, from: one.position, truncate: SHOWN_BYTES};
+    const {messages: [now]} = await ask(`${at}/peek`, {method: 'POST', body});
+    if (now?.position === one.position && contentOf(now) !== contentOf(one)) {
+      throw new Refusal(0, 'The queue has other messages now. Refresh, and choose again.');
+    }
+  }
+  return shown.map(one => one.position);
+}
 
 /**
  * Tells what came of it. Resolves to whether any message has moved.
@@ -28,7 +50,8 @@ const NAMES = 20;
 export async function move(at, which, where) {
   let moved = 0;
   await act(async () => {
-    const answer = await ask(`${at}/move`, {method: 'POST', body: {...which, ...where}});
+    const selection = 'shown' in which ? {positions: await positionsOf(at, which.shown)} : which;
+    const answer = await ask(`${at}/move`, {method: 'POST', body: {...selection, ...where}});
     moved = answer.moved;
     const end = 'to' in where ? `moved to ${where.to}` : 'drop' in where ? 'dropped' : 'sent back';
     const said = `${counted(moved, 'message')} ${end}.`;
@@ -84,7 +107,7 @@ export function MessageActions({at, vhost, name, total, chosen, canGoBack, isSea
   const [count, setCount] = useState(100);
   const {messages, what} = {
     chosen: {
-      messages: {positions: chosen.map(one => one.position)},
+      messages: {shown: chosen},
       what: counted(chosen.length, 'message'),
     },
     first: {messages: {count}, what: `the first ${counted(count, 'message')}${scope}`},

@@ -108,6 +108,20 @@ class Messages(PageCase):
         self.assertEqual(b"message 100", self.channel.basic_get("full")[2])
         self.has_no_errors()
 
+    def test_an_old_selection_drops_no_other_message(self):
+        self.queue("reused", b"junk")
+        self.open("#/queues/%2F/reused?messages=browse")
+        page = self.browser
+        self.shows("junk")
+        page.all(".messages li > input")[0].click()
+        page.click("Drop")
+        self.channel.queue_delete("reused")
+        self.queue("reused", b"order")
+        self.holds("reused", 1)
+        page.click("Drop", "dialog")
+        page.reads("The queue has other messages now.")
+        self.assertEqual(1, self.count("reused"))
+
     def test_the_live_tail_has_what_is_consumed_at_once(self):
         self.queue("busy")
         got = []
