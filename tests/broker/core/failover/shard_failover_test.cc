@@ -292,8 +292,8 @@ TEST_P(FailoverTest, ALengthLimitSparesWhatAnyConsumerOfAChannelHolds) {
             publish_numbers(home, name, number, 1);
             pass(100);
         }
+        ASSERT_EQ(client.take_bodies().size(), 3U);
     }
-    ASSERT_EQ(client.take_bodies().size(), 15U);
     hand_over("work", 0, 2);
     hand_over("work", 2, 0);
     EXPECT_EQ(rest("dead"), std::vector<Bytes>{});
