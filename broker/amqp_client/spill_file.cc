@@ -18,6 +18,8 @@ constexpr std::uint64_t kSpillFileBytes = 16 * 1024 * 1024;
 /// This much of the volume, or a quarter of it, stays free.
 constexpr std::uint64_t kSparedDiskBytes = 512 * 1024 * 1024;
 constexpr std::uint64_t kSparedDiskDivisor = 4;
+/// A volume with this much room above the alarm is never crowded.
+constexpr std::uint64_t kCrowdedFreeBytes = 1024 * 1024 * 1024;
 
 OwnedFd open_unnamed(const std::string& directory) {
     const int fd = ::open(directory.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
@@ -30,17 +32,13 @@ OwnedFd open_unnamed(const std::string& directory) {
 }
 
 /// Spilled bytes must not raise the disk alarm, which would block the links that free them.
-bool has_disk_room(const OwnedFd& file, std::uint64_t bytes, const SpillPlace& place) {
+bool has_disk_room(const OwnedFd& file, std::uint64_t bytes, std::uint64_t alarm_bytes) {
     struct statvfs volume {};
     // A file system that reports no size has no limit, or fails the write.
     if (::fstatvfs(file.get(), &volume) != 0 || volume.f_blocks == 0) return true;
     const std::uint64_t spared = std::min<std::uint64_t>(
         kSparedDiskBytes, volume.f_blocks * volume.f_frsize / kSparedDiskDivisor);
-    const bool counts_for_alarm =
-        place.allowance_bytes > 0 && place.used_bytes + bytes > place.allowance_bytes;
-    const std::uint64_t margin = counts_for_alarm ? kSparedDiskBytes : spared / 8;
-    return volume.f_bavail * volume.f_frsize >=
-           bytes + std::max(spared, place.alarm_bytes + margin);
+    return volume.f_bavail * volume.f_frsize >= bytes + std::max(spared, alarm_bytes + spared / 8);
 }
 
 /// Repeats pread() or pwrite() until all bytes are done.
@@ -55,17 +53,15 @@ bool complete_io(Call call, const OwnedFd& file, Byte* data, std::size_t size, s
     return true;
 }
 
-}  // namespace
-
-bool SpillPlace::is_short() const {
+bool has_less_free(const std::string& directory, std::uint64_t bytes) {
     struct statvfs volume {};
     return ::statvfs(directory.c_str(), &volume) == 0 && volume.f_blocks > 0 &&
-           volume.f_bavail * volume.f_frsize < alarm_bytes;
+           volume.f_bavail * volume.f_frsize < bytes;
 }
 
-bool SpillPlace::is_crowded() const {
-    return allowance_bytes > 0 && used_bytes > allowance_bytes / 2;
-}
+}  // namespace
+
+bool SpillPlace::is_short() const { return has_less_free(directory, alarm_bytes); }
 
 void SpillPlace::measure() {
     used_bytes = 0;
@@ -74,6 +70,8 @@ void SpillPlace::measure() {
         if (const auto file = one.lock(); file && ::fstat(file->get(), &status) == 0)
             used_bytes += static_cast<std::uint64_t>(status.st_size);
     }
+    is_crowded = allowance_bytes > 0 && used_bytes > allowance_bytes / 2 &&
+                 has_less_free(directory, alarm_bytes + kCrowdedFreeBytes);
 }
 
 std::optional<Bytes> SpilledBytes::read() const {
@@ -95,11 +93,11 @@ std::shared_ptr<const SpilledBytes> SpillFile::write(ByteView bytes) {
         std::erase_if(place_.files, [](const auto& one) { return one.expired(); });
         place_.files.push_back(file_);
     }
-    if (!has_disk_room(*file, bytes.size(), place_)) return fail("the disk is nearly full");
+    if (!has_disk_room(*file, bytes.size(), place_.alarm_bytes))
+        return fail("the disk is nearly full");
     if (!complete_io(::pwrite, *file, bytes.data(), bytes.size(), end_))
         return fail(std::strerror(errno));
     place_.error.clear();
-    place_.used_bytes += bytes.size();
     const std::uint64_t offset = std::exchange(end_, end_ + bytes.size());
     return std::make_shared<const SpilledBytes>(
         SpilledBytes{std::move(file), offset, bytes.size(), std::hash<ByteView>()(bytes)});

@@ -35,16 +35,17 @@ struct SpillPlace {
     std::uint64_t alarm_bytes = 0;
     /// The disk alarm counts this much of the files as free space. 0 means that it watches no disk.
     std::uint64_t allowance_bytes = 0;
-    /// This is the size of the open files at the last measure(), plus the writes since then.
+    /// This is the size of the files that are still open.
     std::uint64_t used_bytes = 0;
+    /// The files have used half of their allowance, on a volume that is not far from the alarm.
+    bool is_crowded = false;
     /// Says why the last write has failed. It is empty after a success.
     std::string error;
     std::vector<std::weak_ptr<const OwnedFd>> files;
 
     /// Returns true if other files have grown so much that the spilled bytes should leave the disk.
     [[nodiscard]] bool is_short() const;
-    /// Returns true if the files are so large that waiting links should take no further messages.
-    [[nodiscard]] bool is_crowded() const;
+    /// Updates `used_bytes` and `is_crowded`.
     void measure();
 };
 

@@ -15,6 +15,8 @@ namespace {
 constexpr Milliseconds kWaitingAfter{1000};
 /// A smaller body takes less memory than the record of its place on disk.
 constexpr std::size_t kSpilledBodyMin = 128;
+/// A transfer reads this far beyond its first message, to get replies and to find smaller messages.
+constexpr std::uint64_t kReadAheadMin = 256 * 1024;
 
 }  // namespace
 
@@ -51,11 +53,14 @@ void Transfer::admit_body() {
     if (reservation_.reserve(large_body_, held)) source_->continue_body(true);
 }
 
-/// The rest of a crowded spill place is kept for the first messages of transfers. So only a transfer
-/// whose destination is confirming messages reads ahead then.
+/// The rest of a crowded spill place is kept for the first messages of transfers. So for a transfer
+/// whose destination is not confirming messages, the spilled bytes then count as memory.
 bool Transfer::holds_its_share() const {
     if (held_bytes_ > options_.held_bytes_max) return true;
-    return !held_.empty() && context_.spill_place.is_crowded() && (window_ == 1 || is_waiting());
+    const SpillPlace& place = context_.spill_place;
+    if (!place.is_crowded || held_.empty() || (window_ > 1 && !is_waiting())) return false;
+    return held_bytes_ - held_.front().bytes + large_body_ > kReadAheadMin &&
+           context_.held_bytes + place.used_bytes > context_.held_bytes_max;
 }
 
 void Transfer::end_large_body() {

@@ -108,7 +108,7 @@ def receive(channel, count=None, until=None):
     messages = []
     for method, properties, body in channel.consume("q", inactivity_timeout=GIVE_UP_S):
         if method is None:
-            raise AssertionError(f"only {bodies(messages)} arrived")
+            raise AssertionError(f"only {len(messages)} arrived: {bodies(messages)!s:.2000}")
         channel.basic_ack(method.delivery_tag)
         messages.append((method, properties, body))
         if len(messages) == count or body == until:
