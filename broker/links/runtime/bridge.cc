@@ -225,8 +225,10 @@ bool Bridge::is_too_large(const CarriedMessage& message) const {
 void Bridge::look_behind_first() {
     const std::size_t prefetch = options_.transfer.prefetch;
     if (size_check_.refuses_while_empty() && intake_.has_backlog() &&
-        transfer_.held() <= (prefetch > 0 ? prefetch : TransferOptions{}.prefetch))
+        transfer_.held() <= (prefetch > 0 ? prefetch : TransferOptions{}.prefetch)) {
         intake_.open();
+        gate_.update();
+    }
 }
 
 /// A message stays at its source, and so keeps its place, unless others wait for it.
