@@ -73,10 +73,12 @@ bool ConsumerFailover::consume_again(
         }
         (void)queue_limits_.reserve(*queue.here, command.claims->messages);
         // The attach must precede the acks that the client sent while its channel was waiting.
-        channel.deferred.insert(
-            std::next(channel.deferred.begin(), channel.parked == ParkReason::alarm ? 1 : 0),
-            std::move(command));
-        sessions_.run_deferred(channel);
+        channel.deferred.push_front(std::move(command));
+        // An alarm may outlast the reservation. The blocked publish parks the channel again.
+        if (channel.parked == ParkReason::alarm)
+            sessions_.resume(channel);
+        else
+            sessions_.run_deferred(channel);
         return true;
     }
     const RemoteChannel::Place* const place = remote_.reach(channel, queue);

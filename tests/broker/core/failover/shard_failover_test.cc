@@ -300,6 +300,25 @@ TEST_P(FailoverTest, ALengthLimitSparesWhatAnyConsumerOfAChannelHolds) {
     EXPECT_EQ(client.take_bodies(), std::vector<Bytes>{});
 }
 
+TEST_P(FailoverTest, AConsumerWhosePublishIsBlockedKeepsItsMessages) {
+    const auto set_alarm = [&](bool is_on) {
+        nodes.node(1).core().on_alarm({.disk = is_on}, nodes.node(1).clock().now());
+        pass(100);
+    };
+    client.consume(1, "q");
+    pass(100);
+    ASSERT_EQ(client.take_bodies().size(), 3U);
+    set_alarm(true);
+    publish_numbers(client, "q", 3, 1);
+    hand_over("q", 0, 1);
+    pass(6000);
+    ASSERT_TRUE(entry(1, "q").here);
+    EXPECT_EQ(entry(1, "q").here->unacked, 3U);
+    EXPECT_EQ(entry(1, "q").here->order.ready(), 0U);
+    set_alarm(false);
+    EXPECT_EQ(entry(1, "q").here->unacked, 4U);
+}
+
 TEST_P(FailoverTest, AConsumerOutlastsALongLossOfTheMajority) {
     client.consume(1, "q");
     ASSERT_EQ(deliveries(client).size(), 3u);
