@@ -22,7 +22,7 @@ const NAMES = 20;
 
 /** @param {Api.Message} message */
 const contentOf = message =>
-  JSON.stringify([message.exchange, message.routing_key, message.payload_bytes, message.payload]);
+  JSON.stringify([message.published_at, message.exchange, message.routing_key, message.payload]);
 
 /**
  * Returns the positions of the messages. It refuses if another message has taken one of them, as

@@ -116,7 +116,7 @@ class Messages(PageCase):
         page.all(".messages li > input")[0].click()
         page.click("Drop")
         self.channel.queue_delete("reused")
-        self.queue("reused", b"order")
+        self.queue("reused", b"junk")
         self.holds("reused", 1)
         page.click("Drop", "dialog")
         page.reads("The queue has other messages now.")
