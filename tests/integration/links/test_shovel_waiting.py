@@ -243,6 +243,7 @@ class Parking(WaitingCase):
             self.shovel(name, src_queue=name, dest_uri=uri, dest_queue=name + "-out")
             self.await_error("is nacked", name)
             self.wait(lambda: self.consumers(name) == 0)
+            time.sleep(1)
             publish(self.channel, name, numbered(0, 3))
         for name in ends:
             self.wait(lambda: self.ready(name + "-out") == 3)
