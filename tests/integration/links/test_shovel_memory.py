@@ -157,12 +157,12 @@ class Memory(unittest.TestCase):
         eventually(lambda: spilled_bytes(roomy) == 0)
 
     def test_spilled_bodies_do_not_block_their_own_links(self):
-        self.check_that_spilling_raises_no_alarm("1g", per_link=1, size=6 * MB)
+        self.check_that_spilling_raises_no_alarm("1g", links=10, per_link=1, size=6 * MB)
 
     def test_waiting_links_do_not_fill_the_disk_by_reading_ahead(self):
-        self.check_that_spilling_raises_no_alarm("512m", per_link=100, size=MB // 10)
+        self.check_that_spilling_raises_no_alarm("512m", links=24, per_link=50, size=MB // 10)
 
-    def check_that_spilling_raises_no_alarm(self, volume_size, per_link, size):
+    def check_that_spilling_raises_no_alarm(self, volume_size, links, per_link, size):
         if reason := small_volume.lacks():
             self.skipTest(reason)
         far = Leveret(self, "far")
@@ -174,7 +174,7 @@ class Memory(unittest.TestCase):
         near.do("PUT", "/policies/%2F/p", {
             "pattern": "q", "definition": {"max-length": 0, "overflow": "reject-publish"}})
         target.queue_declare("q", durable=True)
-        for name in "abcdefghij":
+        for name in map(str, range(links)):
             source.queue_declare(name)
             for _ in range(per_link):
                 source.basic_publish("", name, bytes(size))
@@ -190,7 +190,7 @@ class Memory(unittest.TestCase):
         # The backlog of a slow reader needs disk space too.
         near.ctl("set_disk_free_limit", "1MB")
         near.do("DELETE", "/policies/%2F/p")
-        self.assertEqual(10 * per_link, len(receive(target, 10 * per_link)))
+        self.assertEqual(links * per_link, len(receive(target, links * per_link)))
 
     def test_a_queue_does_not_expire_after_its_link_has_given_messages_back(self):
         peer, far = Leveret(self, "one", WATERMARK), Leveret(self, "far")
