@@ -50,7 +50,9 @@ std::uint64_t kept_bytes(Queue& queue, std::uint64_t head_bytes, AlarmState alar
     queue.order.head().for_each_first(
         [&](const Message& first) { is_large |= first.charge() > large_bytes; });
     queue.leaves_head_on_disk = is_large && queue.needs_limit_checks;
-    return is_large ? 0 : head_bytes;
+    if (is_large) return 0;
+    // A large message may follow small ones, so only the first stays in an alarm.
+    return alarm.memory ? 1 : head_bytes;
 }
 
 /// Restores the counts from the stored header, or from the queue's record if that has newer ones.
