@@ -15,8 +15,9 @@ namespace {
 
 /// A queue delivers nothing for at most this time while claimed messages are read from the store.
 constexpr Milliseconds kClaimReadTime{1000};
-/// A claimed message is requeued if its consumer has not attached within this time.
-constexpr Milliseconds kClaimTimeout{5000};
+/// A claimed message is requeued if its consumer has not attached within this time. Its channel may
+/// wait for a hung node, which is given up after 20 s.
+constexpr Milliseconds kClaimTimeout{30'000};
 /// A queue that waits for its dead letters to leave checks that this often.
 constexpr Milliseconds kTransitCheckInterval{250};
 /// It checks this often if it waits only for the journal.
@@ -376,7 +377,8 @@ std::vector<storage::QueueUid> QueueLimits::run_timers() {
         if (expires && queue->consumers.empty()) {
             const Milliseconds end = queue->last_used + Milliseconds(*expires);
             const bool is_due = end <= core_.elapsed();
-            if (is_due && !refuses_clients_ && !owes_dead_letters(*queue)) {
+            // The consumer of claimed messages may not have attached yet.
+            if (is_due && !refuses_clients_ && !queue->claimed && !owes_dead_letters(*queue)) {
                 if (core_.observer) core_.observer->on_unused(queue->entry, "expired");
                 unused.push_back(queue->uid);
                 continue;

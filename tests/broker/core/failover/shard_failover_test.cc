@@ -320,6 +320,30 @@ TEST_P(FailoverTest, AConsumerWhosePublishIsBlockedKeepsItsMessages) {
     EXPECT_EQ(entry(1, "q").here->unacked, 4U);
 }
 
+TEST_P(FailoverTest, AConsumerWhoseChannelWaitsForAnotherNodeKeepsItsMessagesAndItsQueue) {
+    amqp::QueueDeclare other{.queue = "unreplicated"};
+    nodes.client(2).call<amqp::QueueDeclareOk>(1, other);
+    amqp::Table arguments;
+    arguments.add_long("x-expires", 3000);
+    declare_work(3, arguments);
+    client.consume(1, "work");
+    pass(100);
+    ASSERT_EQ(client.take_bodies().size(), 3U);
+    nodes.stall(2, 1);
+    client.send(1, other);
+    hand_over("work", 0, 1);
+    pass(8000);
+    nodes.unstall_all();
+    pass(1000);
+    client.expect<amqp::QueueDeclareOk>();
+    EXPECT_TRUE(client.take_all().empty());
+    EXPECT_EQ(
+        nodes.client(0)
+            .call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "work", .passive = true})
+            .consumer_count,
+        1U);
+}
+
 TEST_P(FailoverTest, AConsumerOutlastsALongLossOfTheMajority) {
     client.consume(1, "q");
     ASSERT_EQ(deliveries(client).size(), 3u);
