@@ -17,6 +17,14 @@ bool has_online_peer(const ShardPlace& place, cluster::NodeId self) {
     });
 }
 
+/// A repaired node returns under its name with a new ID. Its old ID looks online for some seconds.
+bool is_replaced(const ShardPlace& place, const ShardPlace::Member& old) {
+    return std::ranges::any_of(place.members, [&](const ShardPlace::Member& member) {
+        return member.part == ShardPart::keeps && member.online && !old.name.empty() &&
+               member.name == old.name;
+    });
+}
+
 /// Adds and promotes new members. Returns true while one is joining. A step that the group rejects
 /// is retried by the next call.
 bool add_members(const ShardPlace& place, RaftGroup& group, std::uint64_t now_ms) {
@@ -68,7 +76,7 @@ ShardStep step_towards(
         const Configuration committed = group.log().configuration_at(group.commit_index()).second;
         if (!committed.role_of(member.id) && !group.configuration().role_of(member.id))
             return {member.id};
-        if (!member.online) (void)group.remove(now_ms, member.id);
+        if (!member.online || is_replaced(place, member)) (void)group.remove(now_ms, member.id);
     }
     if (add_members(place, group, now_ms)) return {};
     for (const ShardPlace::Member& member : place.members) {
