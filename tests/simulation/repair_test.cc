@@ -417,5 +417,9 @@ TEST(RepairSimulation, NoRepairMakesThingsWorseAndEveryRepairEnds) {
     play_seeds(storage::seeds(20), [](Cluster& cluster) { RepairRun(cluster).play(); });
 }
 
+TEST(RepairSimulation, ANodeThatFailsAgainJustAfterItsRepairCostsNoMajority) {
+    play_seeds({201}, [](Cluster& cluster) { RepairRun(cluster).play(); });
+}
+
 }  // namespace
 }  // namespace lvt::broker::sim

@@ -73,6 +73,7 @@ TEST_P(Paging, AnAlarmPagesOutALargeMessageBehindSmallOnes) {
     c.declare_queue(1, "q");
     fill(c, "q", 0, 2, true);
     c.publish(1, "", "q", "2" + Bytes(6'000'000, ' '), true);
+    broker.advance(Milliseconds{500});
     broker.core().on_alarm({.memory = true}, broker.clock().now());
     for (int i = 0; i < 20; ++i) {
         broker.end_turn();
@@ -80,8 +81,9 @@ TEST_P(Paging, AnAlarmPagesOutALargeMessageBehindSmallOnes) {
     }
     EXPECT_LT(broker.core().status().resident_bytes, 1'000'000u);
     broker.core().on_alarm({}, broker.clock().now());
-    c.consume(1, "q", true);
-    EXPECT_EQ(numbers(c.take_bodies()), range(0, 3));
+    SimClient& reader = client();
+    reader.consume(1, "q", true);
+    EXPECT_EQ(numbers(reader.take_bodies()), range(0, 3));
 }
 
 TEST_P(Paging, WhatIsAckedInTimeNeverReachesTheDiskThoughMoreFollows) {
