@@ -210,7 +210,8 @@ void OwnQueues::on_bound(bool has_new_binding) {
 /// No broker reports that a binding or its exchange was deleted. An error does not fail the source,
 /// because the queue may still have messages.
 void OwnQueues::bind_again() {
-    rebind_at_.reset();
+    // The reply may stay behind deliveries that the link has no room for.
+    schedule_rebind();
     source_->call(kSetupChannel, binding(), [this](const AmqpEndpoint::Reply& reply) {
         if (!source_) return;
         rebind_error_ = reply.has_error() ? reply.error().text : "";

@@ -53,12 +53,12 @@ void Transfer::admit_body() {
     if (reservation_.reserve(large_body_, held)) source_->continue_body(true);
 }
 
-/// The rest of a crowded spill place is kept for the first messages of transfers. So for a transfer
-/// whose destination is not confirming messages, the spilled bytes then count as memory.
+/// The rest of a crowded spill place is kept for the first messages of transfers. Any transfer may
+/// have to wait soon, so the spilled bytes then count as memory when it reads ahead.
 bool Transfer::holds_its_share() const {
     if (held_bytes_ > options_.held_bytes_max) return true;
     const SpillPlace& place = context_.spill_place;
-    if (!place.is_crowded || held_.empty() || (window_ > 1 && !is_waiting())) return false;
+    if (!place.is_crowded || held_.empty()) return false;
     return held_bytes_ - held_.front().bytes + large_body_ > kReadAheadMin &&
            context_.held_bytes + place.used_bytes > context_.held_bytes_max;
 }
