@@ -19,6 +19,8 @@ constexpr Milliseconds kRetryDelayMax{5000};
 constexpr Milliseconds kParkAfter{3000};
 constexpr Milliseconds kParkableRetryDelayMax{1000};
 constexpr Milliseconds kParkingPeriod{60'000};
+/// Messages that were given back stay in their queue for this long before their sizes are compared.
+constexpr Milliseconds kLookAgainAfter{10'000};
 
 std::string describe_carried(const CarriedMessage& message) {
     const auto id = amqp::Properties(message.properties).message_id();
@@ -226,6 +228,8 @@ void Bridge::look_behind_first() {
     const std::size_t prefetch = options_.transfer.prefetch;
     if (size_check_.refuses_while_empty() && intake_.has_backlog() &&
         transfer_.held() <= (prefetch > 0 ? prefetch : TransferOptions{}.prefetch)) {
+        if (context_.endpoints.clock.now().monotonic >= gave_back_at_ + kLookAgainAfter)
+            transfer_.take_back();
         intake_.open();
         gate_.update();
     }
@@ -261,6 +265,7 @@ void Bridge::park(const CarriedMessage& message, const std::string& reason) {
 /// The source connects again at once, because the link must keep its queue from expiring.
 void Bridge::give_back() {
     transfer_.give_back();
+    gave_back_at_ = context_.endpoints.clock.now().monotonic;
     source_.endpoint->call(kTransferChannel, amqp::ChannelClose{200, {}, 0, 0}, nullptr);
     connects_early_ = true;
     fail_source({}, true);

@@ -131,6 +131,7 @@ private:
     bool connects_early_ = options_.connects_early;
     /// No message has moved since this refusal.
     std::optional<Milliseconds> refused_since_;
+    Milliseconds gave_back_at_{0};
     /// Until this time, a refused message is parked at once.
     Milliseconds parks_until_{0};
     /// It exists while a message is being parked, and the reply holds a weak reference.

@@ -89,6 +89,8 @@ public:
     /// Is like detach_source(), for a source that will deliver all held messages again as if they
     /// were new. Those that the destination may have are kept, so that none arrives twice.
     void give_back();
+    /// Forgets the refused copies that give_back() has kept, so that the transfer consumes again.
+    void take_back();
     /// Unconfirmed messages will be published again.
     void detach_destination();
 

@@ -168,6 +168,12 @@ void Transfer::give_back() {
     next_ = 0;
 }
 
+void Transfer::take_back() {
+    if (!has_given_back_ || in_flight_ > 0 || held_.empty() || !held_.back().is_probe) return;
+    keep_as_probes(0);
+    next_ = trial_prefetch_ = 0;
+}
+
 void Transfer::release(const Held& one) {
     const std::uint64_t spilled = one.message.is_spilled() ? one.message.body_size() : 0;
     held_bytes_ -= one.bytes;

@@ -192,6 +192,21 @@ class Memory(unittest.TestCase):
         near.do("DELETE", "/policies/%2F/p")
         self.assertEqual(links * per_link, len(receive(target, links * per_link)))
 
+    def test_a_link_that_has_given_an_oversized_message_back_parks_it(self):
+        peer, far = Leveret(self, "one", WATERMARK), Leveret(self, "far")
+        channel, target = peer.channel(), far.channel()
+        target.queue_declare("q", durable=True, arguments={
+            "x-max-length-bytes": MB, "x-overflow": "reject-publish"})
+        for name in "ab":
+            channel.queue_declare(name, durable=True)
+            channel.basic_publish("", name, bytes(8 * MB))
+            shovel(peer, name, "amqp://", name, far.uri)
+        await_blocked(peer, 2)
+        eventually(lambda: depth(channel, "a") + depth(channel, "b") > 0)
+        for name in "ab":
+            channel.basic_publish("", name, name)
+        self.assertCountEqual([b"a", b"b"], bodies(receive(target, 2)))
+
     def test_a_queue_does_not_expire_after_its_link_has_given_messages_back(self):
         peer, far = Leveret(self, "one", WATERMARK), Leveret(self, "far")
         far.channel().queue_declare("q", durable=True, arguments={
