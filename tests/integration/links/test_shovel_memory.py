@@ -205,7 +205,9 @@ class Memory(unittest.TestCase):
         eventually(lambda: depth(channel, "a") + depth(channel, "b") > 0)
         for name in "ab":
             channel.basic_publish("", name, name)
-        self.assertCountEqual([b"a", b"b"], bodies(receive(target, 2)))
+        # A waiting consumer would let the large messages pass.
+        got = [eventually(lambda: target.basic_get("q", auto_ack=True)[2]) for _ in "ab"]
+        self.assertCountEqual([b"a", b"b"], got)
 
     def test_a_queue_does_not_expire_after_its_link_has_given_messages_back(self):
         peer, far = Leveret(self, "one", WATERMARK), Leveret(self, "far")
