@@ -148,6 +148,7 @@ leveret_library(leveret_core CORE_HEADERS
         definitions/long_names.cc
         definitions/lost_queues.cc
         definitions/new_features.cc
+        definitions/deletion_fence.cc
         definitions/proposals.cc
         failover/consumer_takeover.cc
         failover/shard_leaders.cc

@@ -10,6 +10,7 @@
 #include "broker/core/definitions/new_features.h"
 #include "broker/core/definitions/vhost_protection.h"
 #include "broker/core/delivery/dispatcher.h"
+#include "broker/core/delivery/queue_limits.h"
 #include "broker/core/replication/shard_placement.h"
 #include "broker/core/replication/shards.h"
 #include "broker/core/topology/configured_rules.h"
@@ -254,12 +255,13 @@ void Administration::administer(AdminId id, RemoveQueue& request) {
         return answer(id, {AdminOutcome::in_use, request.queue, 0});
     if ((request.if_empty || request.if_unused) && !changes_.can_judge(*entry))
         return answer(id, {AdminOutcome::unavailable, "the cluster has no majority", 0});
+    if (request.if_unused && awaits_claims(*queue, core_.now.monotonic))
+        return answer(id, {AdminOutcome::unavailable, "the queue's leader has changed", 0});
     AdminReply reply{AdminOutcome::done, {}, ready};
     if (core_.clustered()) {
-        entry->going = true;
         if (request.if_empty) entry->here->refuses_when_full = entry->here->stays_empty = true;
-        ChangeDefinitions change;
-        change.commands.push_back(DeleteQueue{request.vhost, request.queue, entry->uid});
+        const ChangeDefinitions change =
+            changes_.begin_deletion(*entry, request.if_empty || request.if_unused);
         (void)changes_.propose(change, Proposal::AnswerAdmin{id, std::move(reply)});
         return;
     }

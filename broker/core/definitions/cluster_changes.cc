@@ -3,6 +3,7 @@
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/cluster_state.h"
+#include "broker/core/definitions/deletion_fence.h"
 #include "broker/core/replication/queue_migration.h"
 #include "broker/core/replication/shard_placement.h"
 #include "broker/core/topology/replicate_parameter.h"
@@ -128,6 +129,10 @@ void ClusterChanges::apply_entry(const ClusterEntry& entry) {
         // The entry is a duplicate, or its predecessor is missing and both will be sent again.
         return;
     const bool own = entry.origin == core_.node.id && entry.starts == core_.node.starts;
+    auto request = decode_proposal(entry.command);
+    const bool is_outdated =
+        request.has_value() && !pass_fence(core_.topology, entry.origin, *request);
+    if (is_outdated) request->commands.clear();
     std::optional<Proposal> proposal;
     SessionState* client = nullptr;
     if (own) {
@@ -138,11 +143,10 @@ void ClusterChanges::apply_entry(const ClusterEntry& entry) {
         proposal->memory.clear();
         if (auto* const waiting = std::get_if<Proposal::Client>(&proposal->action)) {
             client = sessions_.find(waiting->channel.lane, waiting->channel.session);
-            send_early_reply(*waiting);
+            if (!is_outdated || waiting->done) send_early_reply(*waiting);
         }
     }
     AdminReply outcome;
-    auto request = decode_proposal(entry.command);
     if (request.has_value()) {
         std::erase_if(request->commands, [this](const MetadataCommand& command) {
             return is_stale_migration(core_.topology, command);
@@ -165,6 +169,10 @@ void ClusterChanges::apply_entry(const ClusterEntry& entry) {
 }
 
 void ClusterChanges::await_others(Proposal proposal, std::uint64_t index, AdminReply outcome) {
+    if (QueueEntry* const survivor = core_.topology.find_entry(proposal.fenced_queue)) {
+        definitions_.cancel_deletion(*survivor);
+        outcome = {AdminOutcome::unavailable, "the queue's leader has changed", 0};
+    }
     proposal.deadline = core_.now.monotonic + kOthersTimeout;
     applied_.push_back({std::move(proposal), index, std::move(outcome)});
     answer_applied();
@@ -221,7 +229,8 @@ void ClusterChanges::settle() {
            proposals_.pending().front().number <= mark->second.number) {
         Proposal proposal = std::move(proposals_.pending().front());
         proposals_.pending().pop_front();
-        if (auto* const client = std::get_if<Proposal::Client>(&proposal.action))
+        auto* const client = std::get_if<Proposal::Client>(&proposal.action);
+        if (client && (client->done || !core_.topology.find_entry(proposal.fenced_queue)))
             send_early_reply(*client);
         // The other nodes were ahead of this one, so there is no index to wait for.
         await_others(std::move(proposal), 0, {});
@@ -279,12 +288,16 @@ bool ClusterChanges::can_judge(const QueueEntry& entry) const {
            (!entry.shard || entry.shard->leader_lease_until > core_.now.monotonic);
 }
 
+ChangeDefinitions ClusterChanges::begin_deletion(QueueEntry& entry, bool is_conditional) const {
+    entry.going = true;
+    if (is_conditional) return fenced_deletion(core_.topology, entry);
+    return {{DeleteQueue{entry.vhost->name(), entry.name, entry.uid}}, {}};
+}
+
 void ClusterChanges::delete_queue(QueueEntry& entry) {
     if (!core_.clustered()) return definitions_.drop_queue(entry);
-    if (std::exchange(entry.going, true)) return;
-    ChangeDefinitions request;
-    request.commands.push_back(DeleteQueue{entry.vhost->name(), entry.name, entry.uid});
-    const std::uint64_t number = propose(request, Proposal::Nothing{});
+    if (entry.going) return;
+    const std::uint64_t number = propose(begin_deletion(entry, true), Proposal::Nothing{});
     if (entry.owner) entry.owner->last_proposal = number;
 }
 

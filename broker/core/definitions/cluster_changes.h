@@ -44,8 +44,11 @@ public:
     /// Makes several changes in the same way, without checking the lengths of their names.
     template <class M, class Answer>
     Done make_all(ChannelState& channel, const ChangeDefinitions& request, Answer answer);
-    /// Deletes the queue at once on a single node, and proposes its deletion in a cluster.
+    /// Deletes an unused queue at once on a single node, and proposes its deletion in a cluster.
     void delete_queue(QueueEntry& entry);
+    /// Marks the queue as being deleted, and returns the change to propose. If the deletion depends
+    /// on the queue's state and another node leads the queue first, its outcome is `unavailable`.
+    ChangeDefinitions begin_deletion(QueueEntry& entry, bool is_conditional) const;
     /// Returns false if the queue must not be deleted for being unused or empty now. Another leader
     /// may know better, or the deletion would apply only after an outage, to all later messages.
     bool can_judge(const QueueEntry& entry) const;

@@ -42,6 +42,8 @@ struct Proposal {
     Bytes user = {};
     /// This reserves the memory of the definitions until they are applied.
     MemoryShare memory = {};
+    /// This is the queue of a fenced deletion, or 0.
+    storage::QueueUid fenced_queue = {};
 };
 
 /// One that this node has carried out. Its answer waits for the other nodes, since the client may turn to one of them next.

@@ -421,6 +421,13 @@ void Definitions::forget_parameters(storage::QueueUid queue) {
     }
 }
 
+void Definitions::cancel_deletion(QueueEntry& entry) {
+    entry.going = false;
+    if (!entry.here) return;
+    entry.here->stays_empty = false;
+    queue_limits_.apply_settings(entry, nullptr);
+}
+
 void Definitions::carry_out(PutGlobalParameter& command) {
     auto of_queue = read_queue_parameter_name(command.name);
     if (of_queue && of_queue->queue == storage::QueueUid()) {

@@ -38,6 +38,8 @@ public:
     void change(const MetadataCommand& command, bool durable);
 
     void drop_queue(QueueEntry& entry);
+    /// Puts a queue back into service, because the cluster has skipped its deletion.
+    void cancel_deletion(QueueEntry& entry);
     /// Starts the shard's queues, because this node has become its leader.
     void start_shard_queues(cluster::NodeId shard);
     /// Stops the shard's queues, because this node has lost its leadership.

@@ -1,5 +1,6 @@
 #include "broker/core/definitions/proposals.h"
 
+#include "broker/core/definitions/deletion_fence.h"
 #include "broker/core/topology/definition_size.h"
 #include "broker/core/topology/delay_placement.h"
 #include "broker/core/topology/replicate_parameter.h"
@@ -71,6 +72,7 @@ std::uint64_t Proposals::propose(const ChangeDefinitions& request, Proposal::Act
         if (const auto delays = place_delay_queue(core_.topology, which, *exchange)) add(*delays);
     }
     submit(std::move(bytes), std::move(action));
+    pending_.back().fenced_queue = fenced_queue(request);
     return last_number_;
 }
 

@@ -2,6 +2,7 @@
 
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
+#include "broker/core/definitions/deletion_fence.h"
 #include "broker/core/definitions/proposals.h"
 #include "broker/core/methods/basic_methods.h"
 #include "broker/core/remote/ack_barriers.h"
@@ -177,6 +178,10 @@ void ShardLeaders::on_shard_gained(NodeId shard, cluster::Term term) {
     if (leaders_[shard].term > term) return;
     core_.log.log(
         LogLevel::info, "cluster: this node leads the queues of shard {:016x}", shard.value());
+    // At the start of a cluster there is no earlier leader, whose deletions could be on their way.
+    if (leaders_[shard].term != cluster::Term() && core_.topology.shards().at(shard).queues > 0 &&
+        core_.topology.supports(FeatureLevel::v0_5))
+        (void)proposals_.propose(takeover_fence(shard, core_.node.id, term), Proposal::Nothing{});
     leaders_[shard] = {term, core_.node.id};
     // The shard's messages are in the journal, which this node has not needed to index so far.
     core_.output.store.push_back(FollowJournalRequest{});

@@ -267,13 +267,11 @@ void BasicMethods::perform(ChannelState& channel, Cancel& command) {
         changes_.can_judge(queue->entry)) {
         // The channel waits for the cluster to delete the queue, so the client cannot see it again.
         if (core_.observer) core_.observer->on_unused(queue->entry, "auto_delete");
-        queue->entry.going = true;
         Proposal::Client client;
         client.done = true;
         if (!command.no_wait) client.before = std::make_unique<amqp::Method>(std::move(ok));
-        const QueueEntry& entry = queue->entry;
         changes_.propose_for(
-            channel, DeleteQueue{entry.vhost->name(), entry.name, entry.uid}, std::move(client));
+            channel, changes_.begin_deletion(queue->entry, true), std::move(client));
         return;
     }
     if (queue) queue_lost_consumer(*queue);

@@ -211,7 +211,7 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) 
     if (!known && remote_.return_to_origin(channel)) return {};
     if (known && known->going && remote_.can_repeat_declaration(session) &&
         !sessions_.is_draining())
-        return declare_after_deletion(channel, *known, method), Done();
+        return declare_after_deletion(channel, method), Done();
     if (known && wait_for_consumers(sessions_, channel, *known, method, core_.now.monotonic))
         return {};
     if (method.passive) return declare_passive(channel, declare);
@@ -241,16 +241,14 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) 
     return answer(channel, declare);
 }
 
-void QueueMethods::declare_after_deletion(
-    ChannelState& channel, const QueueEntry& queue, const amqp::QueueDeclare& method) {
+void QueueMethods::declare_after_deletion(ChannelState& channel, const amqp::QueueDeclare& method) {
     Proposal::Client client;
     client.after = [this, method](ChannelState& waiting, const AdminReply&) {
         if (!remote_.return_to_origin(waiting))
             waiting.deferred.push_front(perform_again(waiting, method));
     };
-    // Deleting the same uid again changes nothing, and ends after the first deletion.
-    changes_.propose_for(
-        channel, DeleteQueue{queue.vhost->name(), queue.name, queue.uid}, std::move(client));
+    // A node's proposals apply in order, so this empty one ends after the deletion.
+    changes_.propose_for(channel, ChangeDefinitions{}, std::move(client));
 }
 
 Done QueueMethods::change_expiry(
@@ -406,22 +404,8 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
         sessions_.park(channel, perform_again(channel, method), ParkReason::turn);
         return {};
     }
-    // The reply must reach the channel before the cancels of its own consumers.
     const amqp::QueueDeleteOk ok{static_cast<std::uint32_t>(ready)};
-    if (core_.clustered()) {
-        Proposal::Client client;
-        if (!method.no_wait && consumes_from(session, queue))
-            client.before = std::make_unique<amqp::Method>(ok);
-        else if (!method.no_wait)
-            client.after = [this, ok](ChannelState& c, const AdminReply&) {
-                sessions_.reply(c, ok);
-            };
-        entry->going = true;
-        if (method.if_empty) entry->here->refuses_when_full = entry->here->stays_empty = true;
-        changes_.propose_for(
-            channel, DeleteQueue{session.vhost->name(), stripped, entry->uid}, std::move(client));
-        return {};
-    }
+    if (core_.clustered()) return propose_deletion(channel, *entry->here, method, ok), Done();
     if (entry->persistent) channel.last_ticket = core_.commits.ticket();
     if (!method.no_wait && entry->persistent)
         sessions_.reply_when_durable(channel, ok);
@@ -429,6 +413,25 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
         sessions_.reply(channel, ok);
     definitions_.drop_queue(*entry);
     return {};
+}
+
+void QueueMethods::propose_deletion(
+    ChannelState& channel, Queue& queue, const amqp::QueueDelete& method, amqp::QueueDeleteOk ok) {
+    // The reply must reach the channel before the cancels of its own consumers.
+    const bool replies_early = !method.no_wait && consumes_from(*channel.session, queue);
+    Proposal::Client client;
+    if (replies_early) client.before = std::make_unique<amqp::Method>(ok);
+    client.after = [this, method, ok, replies_early](
+                       ChannelState& waiting, const AdminReply& reply) {
+        if (reply.outcome == AdminOutcome::unavailable)
+            waiting.deferred.push_front(perform_again(waiting, method));
+        else if (!method.no_wait && !replies_early)
+            sessions_.reply(waiting, ok);
+    };
+    if (method.if_empty) queue.refuses_when_full = queue.stays_empty = true;
+    const bool is_conditional = !queue.stream && (method.if_empty || method.if_unused);
+    changes_.propose_for(
+        channel, changes_.begin_deletion(queue.entry, is_conditional), std::move(client));
 }
 
 }  // namespace lvt::broker

@@ -40,8 +40,11 @@ public:
 
 private:
     /// Runs the method again when the proposed deletion of its queue has been applied.
-    void declare_after_deletion(
-        ChannelState& channel, const QueueEntry& queue, const amqp::QueueDeclare& method);
+    void declare_after_deletion(ChannelState& channel, const amqp::QueueDeclare& method);
+    /// If another node leads the queue before a conditional deletion applies, that node decides again.
+    void propose_deletion(
+        ChannelState& channel, Queue& queue, const amqp::QueueDelete& method,
+        amqp::QueueDeleteOk ok);
     Done declare_passive(ChannelState& channel, const amqp::QueueDeclare& method);
     /// Gives the queue of an MQTT session the x-expires of the declaration.
     Done change_expiry(

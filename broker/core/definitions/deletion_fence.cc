@@ -1,0 +1,59 @@
+#include "broker/core/definitions/deletion_fence.h"
+
+#include <fmt/format.h>
+
+namespace lvt::broker {
+
+namespace {
+
+constexpr ByteView kFencePrefix("\0leader\0", 8);
+
+Bytes fence_name(cluster::NodeId shard) {
+    return Bytes(kFencePrefix) + std::to_string(shard.value());
+}
+
+Bytes stored_fence(const Topology& topology, ByteView name) {
+    const auto found = topology.global_parameters().find(name);
+    return found == topology.global_parameters().end() ? Bytes() : found->second;
+}
+
+}  // namespace
+
+ChangeDefinitions takeover_fence(
+    cluster::NodeId shard, cluster::NodeId leader, cluster::Term term) {
+    ChangeDefinitions request;
+    request.commands.emplace_back(
+        PutGlobalParameter{fence_name(shard), fmt::format("{} {}", leader.value(), term.value())});
+    return request;
+}
+
+ChangeDefinitions fenced_deletion(const Topology& topology, const QueueEntry& queue) {
+    ChangeDefinitions request;
+    request.commands.emplace_back(DeleteQueue{queue.vhost->name(), queue.name, queue.uid});
+    if (queue.replicated && topology.supports(FeatureLevel::v0_5)) {
+        const Bytes name = fence_name(queue.home);
+        request.commands.emplace_back(PutGlobalParameter{name, stored_fence(topology, name)});
+    }
+    return request;
+}
+
+storage::QueueUid fenced_queue(const ChangeDefinitions& request) {
+    if (request.commands.size() != 2) return {};
+    const auto* const deletion = std::get_if<DeleteQueue>(&request.commands.front());
+    const auto* const fence = std::get_if<PutGlobalParameter>(&request.commands.back());
+    if (!deletion || !fence || !fence->name.starts_with(kFencePrefix)) return {};
+    return deletion->uid;
+}
+
+bool pass_fence(const Topology& topology, cluster::NodeId origin, ChangeDefinitions& request) {
+    const storage::QueueUid queue = fenced_queue(request);
+    if (queue == storage::QueueUid()) return true;
+    const auto known = std::get<PutGlobalParameter>(request.commands.back());
+    request.commands.pop_back();
+    if (!topology.find_entry(queue)) return true;
+    // Terms are not compared by size, because a recovery starts them anew.
+    const Bytes stored = stored_fence(topology, known.name);
+    return stored == known.value || stored.starts_with(fmt::format("{} ", origin.value()));
+}
+
+}  // namespace lvt::broker

@@ -1,0 +1,82 @@
+// Tests deletions that reach the cluster only after their node has lost the queue's leadership.
+#include "tests/broker/core/failover/failover_fixture.h"
+
+namespace lvt::broker {
+namespace {
+
+class LateDeletionTest : public FailoverTest {
+protected:
+    LateDeletionTest() {
+        nodes.node(0).begin(ChangeDefinitions{{RaiseFeatureLevel{kFeatureLevel}}, {}});
+        pass(100);
+        confirm_mode(client);
+    }
+    /// The next leader confirms a message, and then the proposals of node 0 arrive.
+    void publish_at_next_leader() {
+        ASSERT_TRUE(entry(0, "work").going);
+        mute_leader();
+        pass(2000);
+        publish_numbers(client, "work", 0, 1);
+        pass(100);
+        client.expect<amqp::BasicAck>();
+        nodes.unmute_all();
+        nodes.hold_metadata(0, false);
+        pass(500);
+    }
+    bool exists() {
+        return nodes.node(2).core().topology().find_vhost("/")->find_queue("work") != nullptr;
+    }
+};
+
+INSTANTIATE_TEST_SUITE_P(Modes, LateDeletionTest, remote_modes(), name_of_mode);
+
+TEST_P(LateDeletionTest, AnExpirySparesTheMessagesOfTheNextLeader) {
+    amqp::Table arguments;
+    arguments.add_long("x-expires", 5000);
+    declare(home, "work", arguments);
+    nodes.hold_metadata(0, true);
+    pass(5100);
+    publish_at_next_leader();
+    ASSERT_TRUE(exists());
+    EXPECT_TRUE(client.get(1, "work"));
+    // The first leader can still delete the queue when it leads again.
+    hand_over("work", entry(1, "work").here ? 1 : 2, 0);
+    pass(6000);
+    EXPECT_FALSE(exists());
+}
+
+TEST_P(LateDeletionTest, AnAutoDeletionSparesThemToo) {
+    home.call<amqp::QueueDeclareOk>(
+        1, amqp::QueueDeclare{.queue = "work", .durable = true, .auto_delete = true});
+    home.consume(1, "work");
+    nodes.hold_metadata(0, true);
+    home.send(1, amqp::BasicCancel{"ctag", false});
+    pass(10);
+    publish_at_next_leader();
+    home.expect<amqp::BasicCancelOk>();
+    ASSERT_TRUE(exists());
+    EXPECT_EQ(rest("work"), numbers(0, 1));
+}
+
+TEST_P(LateDeletionTest, TheNextLeaderChecksTheConditionAgain) {
+    home.declare_queue(1, "work");
+    nodes.hold_metadata(0, true);
+    home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
+    pass(10);
+    publish_at_next_leader();
+    EXPECT_EQ(home.expect<amqp::ChannelClose>().reply_code, 406);
+    EXPECT_EQ(rest("work"), numbers(0, 1));
+}
+
+TEST_P(LateDeletionTest, ADeletionWithoutAConditionStillApplies) {
+    home.declare_queue(1, "work");
+    nodes.hold_metadata(0, true);
+    home.send(1, amqp::QueueDelete{.queue = "work"});
+    pass(10);
+    publish_at_next_leader();
+    home.expect<amqp::QueueDeleteOk>();
+    EXPECT_FALSE(exists());
+}
+
+}  // namespace
+}  // namespace lvt::broker
