@@ -7,6 +7,7 @@
 #include "broker/core/delivery/confirms.h"
 #include "broker/core/delivery/dead_letters.h"
 #include "broker/core/delivery/enqueuer.h"
+#include "broker/core/delivery/redrive.h"
 #include "broker/core/delivery/resent_publishes.h"
 #include "broker/core/delivery/successors.h"
 #include "broker/core/message/death_headers.h"
@@ -68,6 +69,9 @@ void Publishing::publish(ChannelState& channel, Publish& command) {
         return transaction_buffer_.add(channel, command, *route);
     if (channel.session->traits.stores_state && command.publish_seqno) [[unlikely]]
         mark_publish(core_, *route, command.message);
+    if (is_redriven(*channel.session, *command.message) && !route->queues.empty() &&
+        enqueuer_.is_full(*route->queues.front(), *command.message)) [[unlikely]]
+        return nack_publish(core_, channel, command.publish_seqno);
     if (dispatcher_.behind() > 0) [[unlikely]]
         flow_control_.hold_back_if_behind(*channel.session, *route);
     if (!route->elsewhere.empty() && leader_wait_.wait(channel, *route, command)) [[unlikely]]

@@ -9,8 +9,10 @@
 #include "broker/core/delivery/dead_letters.h"
 #include "broker/core/delivery/deduplication.h"
 #include "broker/core/delivery/enqueuer.h"
+#include "broker/core/delivery/redrive.h"
 #include "broker/core/delivery/successors.h"
 #include "broker/core/message/message_copy.h"
+#include "broker/core/remote/forwarded_publishes.h"
 #include "broker/core/remote/outbox.h"
 #include "broker/core/remote/publish_confirms.h"
 #include "broker/core/remote/publish_retries.h"
@@ -40,7 +42,7 @@ struct RemotePublishes::Parts {
         shard->queues.push_back(queue.uid);
     }
     bool is_checked(const QueueEntry& queue) const {
-        return is_import && queue.settings.has_length_limit();
+        return (is_import || is_redrive) && queue.settings.has_length_limit();
     }
     /// Returns true if no nack can report that the publish may be lost. To an import, a nack means
     /// only that the queue is full.
@@ -57,6 +59,7 @@ struct RemotePublishes::Parts {
     bool is_awaited = false;
     /// See Publishing::import_message.
     bool is_import = false;
+    bool is_redrive = false;
     /// See ShardPublish.
     bool may_be_successor = false;
     ToShards led_here;
@@ -83,6 +86,7 @@ bool RemotePublishes::publish(
     parts.message = std::move(command.message);
     parts.is_awaited = command.publish_seqno || transaction;
     parts.is_import = channel.session->moves_in();
+    parts.is_redrive = is_redriven(*channel.session, *parts.message);
     parts.may_be_successor =
         !core_.freed_ids.empty() && takes_freed_id(core_, route, parts.message);
     const MessagePtr& message = parts.message;
@@ -170,8 +174,12 @@ void RemotePublishes::add_elsewhere(
         if (std::ranges::find(nodes, peer) == nodes.end()) nodes.push_back(peer);
     };
     add_once(parts.peers);
-    // An import has one queue, so its publish is the next one to this node.
-    if (parts.is_checked(queue)) tell(*peer, PeerImport{key_of(channel).incarnation});
+    // An import or a redrive has one queue, so its publish is the next one to this node.
+    if (parts.is_checked(queue))
+        tell(
+            *peer,
+            PeerImport{
+                parts.is_import ? key_of(channel).incarnation : kSingleImport | peer->published});
     if (queue.replicated) return parts.add(parts.led_elsewhere, queue);
     peer->outgoing.queues.push_back(queue.uid);
     if (stores) add_once(parts.storing);

@@ -86,6 +86,13 @@ class Redrive(KitCase):
         self.fail_job()
         self.assertEqual(["job"], self.receive("dead"))
 
+    def test_a_redrive_makes_no_full_queue_drop_messages(self):
+        self.declare(work={"x-max-length": 3})
+        for number in range(8):
+            self.call("SendMessage", "dead", MessageBody=str(number))
+        self.assertEqual(("FAILED", 3), self.move(DestinationArn=arn("work")))
+        self.assertEqual((3, 5), (depth(self.amqp, "work"), depth(self.amqp, "dead")))
+
     def test_a_full_dead_letter_queue_does_not_use_up_the_delivery_limit(self):
         self.declare(work=QUORUM | {"x-max-length": 9}, dead=FULL)
         self.call("SendMessage", "work", MessageBody="job")
