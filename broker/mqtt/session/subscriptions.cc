@@ -85,8 +85,20 @@ Grant Subscriptions::match(
     Grant grant;
     bool has_match = false;
     const bool is_shared = slot >= kFirstSharedSlot;
+    // The exchange, unlike MQTT, lets a leading wildcard match such a topic.
+    const bool is_system = topic.starts_with('$');
+    bool is_by_wildcard = false;
+    // A change of its QoS can move a subscription to the session's other queue.
+    bool has_moved = false;
     const auto add = [&](const Map::value_type& candidate) {
         const auto& [text, one] = candidate;
+        if (is_system && !is_shared && one.slot < kFirstSharedSlot) {
+            has_moved |=
+                one.slot != slot && matches(text, topic) && !(is_own && one.options.no_local);
+            is_by_wildcard |= one.slot == slot &&
+                              (text.starts_with('+') || text.starts_with('#')) &&
+                              matches(text, topic.substr(1));
+        }
         if (one.slot != slot || !matches(is_shared ? parse_filter(text)->filter : text, topic))
             return;
         has_match = true;
@@ -103,7 +115,7 @@ Grant Subscriptions::match(
     }
     // The message was routed before a subscription changed, or by a binding that an operator made.
     // It is dropped only if the exchange's wider wildcards can explain it.
-    if (!has_match && !topic.starts_with('$') && !has_asterisk())
+    if (!has_match && (!is_system || (has_moved && !is_by_wildcard)) && !has_asterisk())
         grant.add({.qos = static_cast<std::uint8_t>(slot == kQos0Slot ? 0 : 1)});
     return grant;
 }

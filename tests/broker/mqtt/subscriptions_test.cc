@@ -36,5 +36,15 @@ TEST(Subscriptions, FindEachMatchingFilterOnce) {
     }
 }
 
+TEST(Subscriptions, KeepTheSystemTopicsOfALoweredSubscription) {
+    Subscriptions subscriptions;
+    subscriptions.put("$app/#", {{.qos = 0}, kQos0Slot});
+    subscriptions.put("+/other", {{.qos = 1}, kQos1Slot});
+    EXPECT_TRUE(subscriptions.match(kQos1Slot, "$app/job", false).is_wanted);
+    EXPECT_FALSE(subscriptions.match(kQos1Slot, "$else/job", false).is_wanted);
+    // The exchange routes this topic to both queues, and the client must get it once.
+    EXPECT_FALSE(subscriptions.match(kQos1Slot, "$app/other", false).is_wanted);
+}
+
 }  // namespace
 }  // namespace lvt::broker::mqtt
