@@ -150,9 +150,9 @@ void NodeHost::tick() {
     const Milliseconds now = parts_.now.monotonic;
     if (now - kPauseMin > last_tick_.load()) resumed_at_ = now;
     last_tick_ = now;
+    is_upgraded_ = core_.topology().supports(FeatureLevel::v0_5);
     // Below this level, no will is stored.
-    is_cut_off_ = is_clustered_ && core_.topology().supports(FeatureLevel::v0_5) &&
-                  !hooks_.reaches_majority();
+    is_cut_off_ = is_clustered_ && is_upgraded_ && !hooks_.reaches_majority();
     parts_.tables.close_idle_sessions();
     own_wills_.on_tick();
     due_wills_.on_tick();

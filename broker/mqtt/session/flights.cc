@@ -1,19 +1,34 @@
 #include "broker/mqtt/session/flights.h"
 
 #include "broker/mqtt/mapping/message_mapping.h"
+#include "storage/crc32c.h"
 
 #include <algorithm>
 
 namespace lvt::broker::mqtt {
 
 std::uint64_t fingerprint_of(const Message& message) {
-    if (const std::uint64_t id = traits_of(message).unique_id) return id;
+    // An AMQP client can copy the ID to other messages, as a worker does with a job's headers.
+    if (const std::uint64_t id = traits_of(message).unique_id)
+        return id ^ storage::crc32c(storage::crc32c(0, message.routing_key()), message.body());
     // This is FNV-1a. Messages of QoS 1 that collide only swap their packet IDs.
     std::uint64_t hash = 0xcbf29ce484222325;
     for (const ByteView part : {ByteView(message.routing_key()), message.body().substr(0, 256)})
         for (const char c : part) hash = (hash ^ static_cast<std::uint8_t>(c)) * 0x100000001b3;
     return hash;
 }
+
+namespace {
+
+/// Returns a predicate for the deliveries of the message. Version 0.4.0 stores the ID alone.
+auto is_delivery_of(const Message& message) {
+    return [id = traits_of(message).unique_id,
+            fingerprint = fingerprint_of(message)](const StoredDelivery& one) {
+        return one.fingerprint == fingerprint || (id != 0 && one.fingerprint == id);
+    };
+}
+
+}  // namespace
 
 void sort_by_age(std::vector<StoredDelivery>& deliveries) {
     std::ranges::stable_sort(deliveries, {}, &StoredDelivery::id);
@@ -40,12 +55,10 @@ void Flights::restore(const std::vector<StoredDelivery>& deliveries) {
 
 std::optional<StoredDelivery> Flights::take_earlier(const Message& message) {
     // The copies for two groups share a fingerprint, and the client may have received only one.
-    const std::uint64_t fingerprint = fingerprint_of(message);
-    auto found = std::ranges::find_if(earlier_, [&](const StoredDelivery& one) {
-        return one.fingerprint == fingerprint && !one.is_released;
-    });
-    if (found == earlier_.end())
-        found = std::ranges::find(earlier_, fingerprint, &StoredDelivery::fingerprint);
+    const auto is_its = is_delivery_of(message);
+    auto found = std::ranges::find_if(
+        earlier_, [&](const StoredDelivery& one) { return is_its(one) && !one.is_released; });
+    if (found == earlier_.end()) found = std::ranges::find_if(earlier_, is_its);
     if (found == earlier_.end()) return std::nullopt;
     const StoredDelivery one = *found;
     earlier_.erase(found);
@@ -63,8 +76,8 @@ bool Flights::is_earlier(PacketId id) const {
     return std::ranges::count(earlier_, id, &StoredDelivery::id) > 0;
 }
 
-bool Flights::has_earlier_of(std::uint64_t fingerprint) const {
-    return std::ranges::count(earlier_, fingerprint, &StoredDelivery::fingerprint) > 0;
+bool Flights::has_earlier_of(const Message& message) const {
+    return has_earlier() && std::ranges::any_of(earlier_, is_delivery_of(message));
 }
 
 PacketId Flights::unused_id() {

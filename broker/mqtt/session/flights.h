@@ -43,7 +43,7 @@ public:
     bool has_earlier() const { return !earlier_.empty(); }
     bool has_earlier_of_qos_2() const;
     bool is_earlier(PacketId id) const;
-    bool has_earlier_of(std::uint64_t fingerprint) const;
+    bool has_earlier_of(const Message& message) const;
 
     bool has_room(std::size_t window) const {
         return ring_.size() < window && ring_.size() + earlier_.size() < UINT16_MAX;

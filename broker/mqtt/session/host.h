@@ -56,6 +56,8 @@ public:
     virtual bool has_paused(Milliseconds since, Milliseconds now) const = 0;
     /// Returns true if the node lacks a majority, which will publish the stored wills of its clients.
     virtual bool is_cut_off() const { return false; }
+    /// Returns true if a member of the cluster may run version 0.4.0.
+    virtual bool has_older_members() const { return false; }
     /// Looks a name up in a global parameter that maps names to virtual hosts.
     virtual std::optional<Bytes> mapped_vhost(ByteView parameter, ByteView name) const = 0;
     virtual bool is_clustered() const = 0;

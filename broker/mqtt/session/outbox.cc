@@ -27,6 +27,11 @@ bool is_deliverable_topic(ByteView topic) {
     return !topic.empty() && (is_ascii || is_valid_text(topic));
 }
 
+/// The session may resume at a node of version 0.4.0, which knows a message of QoS 2 by its ID alone.
+std::uint64_t fingerprint_to_store(const Host& host, const Message& message) {
+    return host.has_older_members() ? traits_of(message).unique_id : fingerprint_of(message);
+}
+
 }  // namespace
 
 void Outbox::set_limits(const Properties& properties) {
@@ -148,11 +153,11 @@ bool Outbox::handle(const Deliver& delivery) {
         append_mqtt_properties(grant.ids, *message, context_.config, context_.now.wall);
         head.properties = grant.ids;
     }
-    bool is_repeated = delivery.redelivered || (is_retained && traits.qos == 2 &&
-                                                flights_.has_earlier_of(traits.unique_id));
+    bool is_repeated = delivery.redelivered ||
+                       (is_retained && traits.qos == 2 && flights_.has_earlier_of(*message));
     if (!is_repeated && delivery.slot == kQos1Slot && flights_.has_earlier()) {
         // Exactly-once delivery must not depend on a flag that a failover can lose.
-        is_repeated = traits.unique_id != 0 && flights_.has_earlier_of(traits.unique_id);
+        is_repeated = traits.unique_id != 0 && flights_.has_earlier_of(*message);
         // An earlier delivery may also be a retained message that is yet to be read.
         if (!is_repeated && !retained_.is_reading()) release_earlier();
     }
@@ -170,7 +175,7 @@ bool Outbox::handle(const Deliver& delivery) {
             message, delivery.index, delivery.no_ack ? 0 : delivery.slot, head.id, head.qos};
         if (head.qos == 2 && context_.is_stored) {
             flight.phase = Flight::Phase::recording;
-            record(flight, traits.unique_id);
+            record(flight, fingerprint_to_store(context_.host, *message));
         }
         // A resumed session reads a retained message again, so it need not be kept.
         if (is_retained) flight.message.reset();
@@ -277,7 +282,9 @@ void Outbox::on_ack(const AckPacket& ack) {
 }
 
 void Outbox::release(Flight& flight) {
-    const std::uint64_t fingerprint = flight.message ? fingerprint_of(*flight.message) : 0;
+    const std::uint64_t fingerprint = flight.message && context_.is_stored
+                                          ? fingerprint_to_store(context_.host, *flight.message)
+                                          : 0;
     settle(flight);
     flight.phase = context_.is_stored ? Flight::Phase::releasing : Flight::Phase::released;
     if (context_.is_stored) return record(flight, fingerprint);

@@ -213,6 +213,20 @@ class ExactlyOnce(MqttCase):
         channel.basic_publish("amq.topic", "t", body, properties)
         self.assertEqual([b"once"] * 3, self.received())
 
+    def test_a_message_with_a_copied_id_is_not_taken_for_a_released_one(self):
+        channel = self.connect().channel()
+        channel.confirm_delivery()
+        copied = pika.BasicProperties(delivery_mode=2, headers={"x-mqtt-qos2-id": 2})
+        self.reader.subscribe({"results": 2})
+        channel.basic_publish("amq.topic", "results", b"first", copied)
+        self.reader.send(wire.acknowledgement(wire.PUBREC, self.receive(self.reader).packet_id))
+        self.reader.expect(wire.PUBREL)
+        self.disconnect(self.reader)
+        channel.basic_publish("amq.topic", "results", b"second", copied)
+        reader = self.client("reader", **RESUMED)
+        reader.expect(wire.PUBREL)
+        self.assertEqual(b"second", self.receive(reader).payload)
+
     def test_a_delivery_that_expires_in_flight_is_released(self):
         self.reader.subscribe({"brief": 2})
         self.connect().channel().basic_publish("amq.topic", "brief", b"x", pika.BasicProperties(
