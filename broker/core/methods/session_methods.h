@@ -43,6 +43,8 @@ public:
     void tear_down(ChannelState& channel, const std::vector<SlotProgress>& progress);
 
 private:
+    /// A client discards what arrives after its channel.close, and such a delivery is not requeued.
+    void stop_auto_acks(ChannelState& channel);
     void finish_session(SessionState& session, Ticket ticket);
 
     CoreContext& core_;
@@ -56,6 +58,8 @@ private:
     ClusterChanges& changes_;
     Transactions& transactions_;
     BasicMethods& basic_;
+    /// This credit never becomes available.
+    Credit no_credit_{1, 1, {}};
 };
 
 }  // namespace lvt::broker

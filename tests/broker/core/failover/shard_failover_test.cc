@@ -344,6 +344,26 @@ TEST_P(FailoverTest, AConsumerWhoseChannelWaitsForAnotherNodeKeepsItsMessagesAnd
         1U);
 }
 
+TEST_P(FailoverTest, ACloseBehindABlockedPublishEndsAutomaticAcks) {
+    SimClient& holder = nodes.client(2);
+    holder.consume(1, "q");
+    pass(100);
+    ASSERT_EQ(holder.take_bodies().size(), 3U);
+    for (SimClient* const closing : {&home, &client}) closing->consume(1, "q", true);
+    nodes.node(0).core().on_alarm({.disk = true}, nodes.node(0).clock().now());
+    pass(100);
+    for (SimClient* const closing : {&home, &client}) {
+        closing->publish(1, "", "nowhere", "result");
+        closing->send(1, amqp::ChannelClose{});
+    }
+    pass(100);
+    holder.drop();
+    pass(100);
+    nodes.node(0).core().on_alarm({}, nodes.node(0).clock().now());
+    pass(100);
+    EXPECT_EQ(rest(), numbers(0, 3));
+}
+
 TEST_P(FailoverTest, AConsumerOutlastsALongLossOfTheMajority) {
     client.consume(1, "q");
     ASSERT_EQ(deliveries(client).size(), 3u);
