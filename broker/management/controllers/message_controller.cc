@@ -104,9 +104,24 @@ private:
     bool ended_ = false;
 };
 
+/// Returns the first previews that fit into one answer to another member, which both nodes hold in
+/// memory several times. The client continues at `next`.
+std::shared_ptr<const MessagePreviews> cut_for_member(
+    MessagePreviews seen, std::uint64_t payload_max) {
+    constexpr std::uint64_t kBytesMax = std::uint64_t{2} * 1024 * 1024;
+    std::uint64_t bytes = 0;
+    auto end = seen.messages.begin();
+    for (; end != seen.messages.end() && bytes < kBytesMax; ++end)
+        bytes += end->message->properties().size() + std::min(end->body_bytes, payload_max);
+    if (end != seen.messages.end()) seen.next = end->position;
+    seen.messages.erase(end, seen.messages.end());
+    return std::make_shared<const MessagePreviews>(std::move(seen));
+}
+
 void respond_with_previews(
-    const CallPtr& call, const AdminReply& reply, std::uint64_t payload_max) {
-    const auto text = std::make_shared<PreviewListText>(reply.seen, payload_max);
+    const CallPtr& call, const std::shared_ptr<const MessagePreviews>& seen,
+    std::uint64_t payload_max) {
+    const auto text = std::make_shared<PreviewListText>(seen, payload_max);
     // Another member takes its answer in one piece.
     call->respond([text, is_whole = call->for_member.has_value()] {
         http::Response response{200, {}, "application/json", text->next_part()};
@@ -149,7 +164,8 @@ void peek(const CallPtr& call) {
         call->text_field("search").value_or("")};
     request.from_time_ms = *time;
     call->administer(std::move(request), [call, most = *truncate](const AdminReply& reply) {
-        respond_with_previews(call, reply, most);
+        respond_with_previews(
+            call, call->for_member ? cut_for_member(*reply.seen, most) : reply.seen, most);
     });
 }
 
@@ -226,8 +242,9 @@ void tail(const CallPtr& call) {
         if (error != std::errc{} || read != end) return call->bad_request("after is a position");
     }
     call->administer(
-        TailQueue{call->vhost, call->names[1], after},
-        [call](const AdminReply& reply) { respond_with_previews(call, reply, ~std::uint64_t{0}); });
+        TailQueue{call->vhost, call->names[1], after}, [call](const AdminReply& reply) {
+            respond_with_previews(call, reply.seen, ~std::uint64_t{0});
+        });
 }
 
 void forget_offset(const CallPtr& call) {

@@ -308,6 +308,17 @@ class OfOtherNodesTest(ListingCase):
         status, seen = self.http(second, "queues/%2F/long/peek", "POST", {"count": 50})
         self.assertEqual((200, 50), (status, len(seen["messages"])))
 
+    def test_a_very_long_peek_continues_in_the_next_request(self):
+        first, second = self.nodes[:2]
+        self.declared(first, "longer")
+        message = {"routing_key": "longer", "properties": {}, "payload": "x" * 1_000_000,
+                   "payload_encoding": "string"}
+        for _ in range(5):
+            self.http(first, "exchanges/%2F/amq.default/publish", "POST", message)
+        _, head = self.http(second, "queues/%2F/longer/peek", "POST", {"count": 5})
+        _, rest = self.http(second, "queues/%2F/longer/peek", "POST", {"from": head["next"]})
+        self.assertEqual((3, 2, None), (len(head["messages"]), len(rest["messages"]), rest["next"]))
+
     def test_any_node_does_it_at_the_queues_home(self):
         first, second = self.nodes[:2]
         self.declared(first, "far", messages=3)
