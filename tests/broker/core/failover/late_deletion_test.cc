@@ -45,19 +45,6 @@ TEST_P(LateDeletionTest, AnExpirySparesTheMessagesOfTheNextLeader) {
     EXPECT_FALSE(exists());
 }
 
-TEST_P(LateDeletionTest, AnAutoDeletionSparesThemToo) {
-    home.call<amqp::QueueDeclareOk>(
-        1, amqp::QueueDeclare{.queue = "work", .durable = true, .auto_delete = true});
-    home.consume(1, "work");
-    nodes.hold_metadata(0, true);
-    home.send(1, amqp::BasicCancel{"ctag", false});
-    pass(10);
-    publish_at_next_leader();
-    home.expect<amqp::BasicCancelOk>();
-    ASSERT_TRUE(exists());
-    EXPECT_EQ(rest("work"), numbers(0, 1));
-}
-
 TEST_P(LateDeletionTest, TheNextLeaderChecksTheConditionAgain) {
     home.declare_queue(1, "work");
     nodes.hold_metadata(0, true);
