@@ -49,7 +49,7 @@ struct ShardPublish {
     std::vector<storage::QueueUid> queues;
     MessagePtr message;
     bool awaited = false;
-    /// A PeerImport applies to the publish, so it is never retried. This field is not encoded.
+    /// A PeerImport applies to the publish. This field is not encoded.
     bool is_checked_import = false;
     /// A retry may overtake an ack that has freed the message's ID. This field is not encoded.
     bool may_be_successor = false;

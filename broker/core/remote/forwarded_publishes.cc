@@ -71,7 +71,8 @@ ForwardedPublishes::Published ForwardedPublishes::publish(
         for (const storage::QueueUid uid : item.queues) {
             Queue* const queue = core_.topology.find_queue(uid);
             // An ID that the queue does not know may have found no memory.
-            if (queue && ((queue->refuses_when_full && may_have_been_full(*queue)) ||
+            if (queue && (((queue->refuses_when_full || item.is_checked_import) &&
+                           may_have_been_full(*queue)) ||
                           (queue->duplicates && may_lack_memory(core_, *queue, *item.message))))
                 may_have_rejected.push_back(queue);
         }
@@ -81,7 +82,8 @@ ForwardedPublishes::Published ForwardedPublishes::publish(
     message.mutable_get()->set_published_at_ms(core_.wall_ms());
     // A node of version 0.2.0 forwards transient messages as they are.
     if (!message->persistent()) message.mutable_get()->keep();
-    const Published out = publish(item.queues, message);
+    const bool is_full = item.is_checked_import && is_any_full(item.queues, *message);
+    const Published out = is_full ? Published{Acceptance::refused} : publish(item.queues, message);
     if (is_news)
         shards_.note_answer(item.shard, from, item.mark, out.acceptance == Acceptance::taken);
     return out;
@@ -115,7 +117,10 @@ void ForwardedPublishes::handle(RemoteNode& peer, PeerPublish& item) {
     }
 }
 
-void ForwardedPublishes::handle(RemoteNode& peer, const ShardPublish& item) {
+void ForwardedPublishes::handle(RemoteNode& peer, ShardPublish& item) {
+    // A single import may be retried, so publish() checks it and records a rejection in the log.
+    item.is_checked_import = peer.import && (peer.import->channel & kSingleImport) != 0;
+    if (item.is_checked_import) peer.import.reset();
     if (refuses_import(peer, item.queues, *item.message))
         return note(peer, {Acceptance::refused}, item.awaited);
     // The mark would also cover earlier publishes, which were lost while this node did not lead the

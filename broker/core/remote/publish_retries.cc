@@ -86,8 +86,9 @@ void PublishRetries::retry_pending() {
         while (!items.empty() && (has_leader || items.front().until <= core_.now.monotonic)) {
             Item item = std::move(items.front().item);
             items.pop_front();
-            // The next leader cannot tell whether a full queue has rejected an import.
-            if (!has_leader || item.publish.is_checked_import)
+            // The next leader cannot tell whether a full queue has rejected a drain's import, whose
+            // connection must then end. It can for a redrive.
+            if (!has_leader || (item.publish.is_checked_import && item.unconfirmed))
                 abandon(item);
             else if (peer)
                 retry(*peer, item);
@@ -122,6 +123,7 @@ void PublishRetries::retry(RemoteNode& peer, Item& item) {
     const ShardPublish& publish = item.publish;
     if (item.awaited && old_leader_may_drop(core_, publish.queues, *publish.message))
         return abandon(item);
+    if (publish.is_checked_import) tell(peer, PeerImport{kSingleImport | peer.published});
     send_to_shard(peer, std::move(item.publish), item.unconfirmed);
     if (item.awaited) peer.awaited.push_back({peer.published, std::move(item.awaited->what)});
 }

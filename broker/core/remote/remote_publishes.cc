@@ -86,7 +86,9 @@ bool RemotePublishes::publish(
     parts.message = std::move(command.message);
     parts.is_awaited = command.publish_seqno || transaction;
     parts.is_import = channel.session->moves_in();
-    parts.is_redrive = is_redriven(*channel.session, *parts.message);
+    // A leader of version 0.4.0 does not record its rejection, so a retry could be confirmed.
+    parts.is_redrive = is_redriven(*channel.session, *parts.message) &&
+                       core_.topology.supports(FeatureLevel::v0_5);
     parts.may_be_successor =
         !core_.freed_ids.empty() && takes_freed_id(core_, route, parts.message);
     const MessagePtr& message = parts.message;

@@ -147,6 +147,30 @@ TEST_F(RouterTest, AMoveTaskIsSeenAndCancelledFromAnyNode) {
     EXPECT_EQ(cluster_.counts(1, "work"), "1 0 0");
 }
 
+TEST_F(RouterTest, ARedriveFillsItsDestinationExactlyThroughAFailover) {
+    constexpr const char* dead = "arn:aws:sqs:us-east-1:000000000000:dead";
+    broker::SimCluster& nodes = cluster_.nodes();
+    cluster_.call(1, "CreateQueue", {{"QueueName", "dead"}});
+    const json::object redrive{{"deadLetterTargetArn", dead}, {"maxReceiveCount", 1}};
+    cluster_.create("work", {{"RedrivePolicy", json::serialize(redrive)}});
+    nodes.node(0).begin(broker::ChangeDefinitions{
+        {broker::RaiseFeatureLevel{broker::kFeatureLevel},
+         broker::PutPolicy{
+             "/", "p", false, "^q$", "all", 0, amqp::Table().add_long("max-length", 3)}},
+        {}});
+    for (const char* const body : {"a", "b", "c", "d", "e"}) send(1, "dead", body);
+    nodes.stall(1, 0);
+    cluster_.call(
+        1,
+        "StartMessageMoveTask",
+        {{"SourceArn", dead}, {"DestinationArn", "arn:aws:sqs:us-east-1:000000000000:q"}});
+    cluster_.advance(100ms);
+    cluster_.crash(0);
+    cluster_.advance(3s);
+    EXPECT_EQ(cluster_.counts(1, "q"), "3 0 0");
+    EXPECT_EQ(cluster_.counts(1, "dead"), "2 0 0");
+}
+
 class RouterLimitTest : public RouterTest {
 protected:
     RouterLimitTest() : RouterTest({.forwarded_bytes_max = 1500}) {}
