@@ -130,8 +130,7 @@ void ClusterChanges::apply_entry(const ClusterEntry& entry) {
         return;
     const bool own = entry.origin == core_.node.id && entry.starts == core_.node.starts;
     auto request = decode_proposal(entry.command);
-    const bool is_outdated =
-        request.has_value() && !pass_fence(core_.topology, entry.origin, *request);
+    const bool is_outdated = request.has_value() && !pass_fence(core_.topology, *request);
     if (is_outdated) request->commands.clear();
     std::optional<Proposal> proposal;
     SessionState* client = nullptr;

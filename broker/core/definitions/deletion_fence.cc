@@ -45,15 +45,13 @@ storage::QueueUid fenced_queue(const ChangeDefinitions& request) {
     return deletion->uid;
 }
 
-bool pass_fence(const Topology& topology, cluster::NodeId origin, ChangeDefinitions& request) {
+bool pass_fence(const Topology& topology, ChangeDefinitions& request) {
     const storage::QueueUid queue = fenced_queue(request);
     if (queue == storage::QueueUid()) return true;
     const auto known = std::get<PutGlobalParameter>(request.commands.back());
     request.commands.pop_back();
-    if (!topology.find_entry(queue)) return true;
-    // Terms are not compared by size, because a recovery starts them anew.
-    const Bytes stored = stored_fence(topology, known.name);
-    return stored == known.value || stored.starts_with(fmt::format("{} ", origin.value()));
+    // Even the deleting node's own takeover counts as a change, because it may be just as late.
+    return !topology.find_entry(queue) || stored_fence(topology, known.name) == known.value;
 }
 
 }  // namespace lvt::broker

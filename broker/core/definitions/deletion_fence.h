@@ -2,7 +2,7 @@
 //
 // Its proposal can be delayed for as long as a partition lasts, while the next leader confirms new
 // messages. So each new leader changes a hidden global parameter of its shard. A conditional
-// deletion carries the value that its node knew, and is skipped if another node has changed that.
+// deletion carries the value that its node knew, and is skipped if that has changed.
 #pragma once
 
 #include "broker/core/api/admin_request.h"
@@ -13,14 +13,14 @@ namespace lvt::broker {
 /// Returns the change that a new leader proposes. Requires FeatureLevel::v0_5.
 ChangeDefinitions takeover_fence(cluster::NodeId shard, cluster::NodeId leader, cluster::Term term);
 
-/// Returns a deletion that is valid only until another node leads the queue.
+/// Returns a deletion that is valid only until the next takeover is applied.
 ChangeDefinitions fenced_deletion(const Topology& topology, const QueueEntry& queue);
 
 /// Returns the queue of a fenced deletion, and 0 for any other request.
 storage::QueueUid fenced_queue(const ChangeDefinitions& request);
 
-/// Removes the fence from a deletion that `origin` has proposed. Returns false if the deletion is
-/// outdated and the queue still exists. Any other request passes unchanged.
-bool pass_fence(const Topology& topology, cluster::NodeId origin, ChangeDefinitions& request);
+/// Removes the fence from a deletion. Returns false if the deletion is outdated and the queue still
+/// exists. Any other request passes unchanged.
+bool pass_fence(const Topology& topology, ChangeDefinitions& request);
 
 }  // namespace lvt::broker

@@ -55,6 +55,33 @@ TEST_P(LateDeletionTest, TheNextLeaderChecksTheConditionAgain) {
     EXPECT_EQ(rest("work"), numbers(0, 1));
 }
 
+class LateTakeoverTest : public LateDeletionTest {
+protected:
+    LateTakeoverTest() {
+        home.declare_queue(1, "work");
+        hand_over("work", 0, 1);
+        nodes.hold_metadata(0, true);
+        hand_over("work", 1, 0);
+        home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
+        pass(10);
+    }
+};
+
+INSTANTIATE_TEST_SUITE_P(Modes, LateTakeoverTest, remote_modes(), name_of_mode);
+
+TEST_P(LateTakeoverTest, ItDoesNotOpenTheFence) {
+    publish_at_next_leader();
+    ASSERT_TRUE(exists());
+    EXPECT_EQ(rest("work"), numbers(0, 1));
+}
+
+TEST_P(LateTakeoverTest, ANodeThatStillLeadsDeletesTheQueue) {
+    nodes.hold_metadata(0, false);
+    pass(100);
+    home.expect<amqp::QueueDeleteOk>();
+    EXPECT_FALSE(exists());
+}
+
 TEST_P(LateDeletionTest, ADeletionWithoutAConditionStillApplies) {
     home.declare_queue(1, "work");
     nodes.hold_metadata(0, true);
