@@ -115,9 +115,13 @@ bool Flights::has_slot(ConsumerSlot slot) const {
 
 std::vector<StoredDelivery> Flights::unacknowledged() const {
     std::vector<StoredDelivery> out;
-    for (std::size_t at = 0; at < ring_.size(); ++at)
-        if (const Flight& one = ring_[at]; one.qos == 1 && one.slot != 0)
-            out.push_back({one.id, 1, false, fingerprint_of(*one.message)});
+    for (std::size_t at = 0; at < ring_.size(); ++at) {
+        const Flight& one = ring_[at];
+        if (one.qos != 1 || one.slot == 0) continue;
+        // Every version understands the ID alone, and a collision drops nothing with QoS 1.
+        const std::uint64_t id = traits_of(*one.message).unique_id;
+        out.push_back({one.id, 1, false, id != 0 ? id : fingerprint_of(*one.message)});
+    }
     for (const StoredDelivery& one : earlier_)
         if (one.qos == 1) out.push_back(one);
     return out;
