@@ -132,9 +132,6 @@ void SessionMethods::perform(LaneIndex lane, CloseChannel& command) {
 void SessionMethods::stop_auto_acks(ChannelState& channel) {
     for (const auto& consumer : channel.consumers)
         if (consumer && consumer->no_ack) consumer->channel_credit = &no_credit_;
-    // An early cancel can delete an auto-delete queue, so only a long wait justifies it.
-    if (channel.parked == ParkReason::alarm || channel.parked == ParkReason::leader)
-        RemoteQueues::cancel_auto_acks(channel);
 }
 
 void SessionMethods::perform(LaneIndex lane, CloseSession& command) {

@@ -44,6 +44,7 @@ public:
 
 private:
     /// A client discards what arrives after its channel.close, and such a delivery is not requeued.
+    /// Consumers at other nodes go on, since a cancel could auto-delete what waiting commands need.
     void stop_auto_acks(ChannelState& channel);
     void finish_session(SessionState& session, Ticket ticket);
 

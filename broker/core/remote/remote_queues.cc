@@ -230,13 +230,17 @@ bool RemoteQueues::cancel(ChannelState& channel, Cancel& command) {
     return true;
 }
 
-void RemoteQueues::cancel_auto_acks(ChannelState& channel) {
-    RemoteChannel* const remote = channel.remote.get();
-    for (ConsumerSlot slot = 0; remote && slot < remote->consumers.size(); ++slot) {
-        RemoteConsumer& consumer = remote->consumers[slot];
-        if (!consumer.no_ack || !consumer.cancel()) continue;
-        if (const RemoteChannel::Place* const place = remote->place(consumer.peer))
-            tell(*place->peer, Cancel{place->shadow->id, place->channel, slot, 0, Bytes(), true});
+void RemoteQueues::cancel_auto_acks(SessionState& session) {
+    for (const auto& [id, channel] : session.channels) {
+        RemoteChannel* const remote = channel->remote.get();
+        for (ConsumerSlot slot = 0; remote && slot < remote->consumers.size(); ++slot) {
+            RemoteConsumer& consumer = remote->consumers[slot];
+            if (!consumer.no_ack || !consumer.cancel()) continue;
+            if (const RemoteChannel::Place* const place = remote->place(consumer.peer))
+                tell(
+                    *place->peer,
+                    Cancel{place->shadow->id, place->channel, slot, 0, Bytes(), true});
+        }
     }
 }
 

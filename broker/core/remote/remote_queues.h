@@ -35,7 +35,7 @@ public:
     Done get(ChannelState& channel, const QueueEntry& queue, const amqp::BasicGet& method);
     Done consume(ChannelState& channel, const QueueEntry& queue, const Consume& command);
     /// Cancels the consumers at other nodes whose deliveries need no acknowledgement.
-    static void cancel_auto_acks(ChannelState& channel);
+    static void cancel_auto_acks(SessionState& session);
     /// See LeaderWait::return_to_origin().
     bool return_to_origin(const ChannelState& channel);
     bool can_repeat_declaration(const SessionState& session) const;

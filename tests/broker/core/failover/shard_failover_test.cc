@@ -349,20 +349,18 @@ TEST_P(FailoverTest, ACloseBehindABlockedPublishEndsAutomaticAcks) {
     holder.consume(1, "q");
     pass(100);
     ASSERT_EQ(holder.take_bodies().size(), 3U);
-    for (SimClient* const closing : {&home, &client}) closing->consume(1, "q", true);
+    home.consume(1, "q", true);
     nodes.node(0).core().on_alarm({.disk = true}, nodes.node(0).clock().now());
     pass(100);
-    for (SimClient* const closing : {&home, &client}) {
-        closing->publish(1, "", "nowhere", "result");
-        closing->send(1, amqp::ChannelClose{});
-    }
+    home.publish(1, "", "nowhere", "result");
+    home.send(1, amqp::ChannelClose{});
     pass(100);
     holder.drop();
     pass(100);
     nodes.node(0).core().on_alarm({}, nodes.node(0).clock().now());
     pass(100);
     // The alarm can stop the reading before the close, and the client then still gets deliveries.
-    EXPECT_EQ(rest().size() + deliveries(home).size() + deliveries(client).size(), 3U);
+    EXPECT_EQ(rest().size() + deliveries(home).size(), 3U);
 }
 
 TEST_P(FailoverTest, AConsumerOutlastsALongLossOfTheMajority) {
