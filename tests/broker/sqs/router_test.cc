@@ -171,6 +171,26 @@ TEST_F(RouterTest, ARedriveFillsItsDestinationExactlyThroughAFailover) {
     EXPECT_EQ(cluster_.counts(1, "dead"), "2 0 0");
 }
 
+TEST_F(RouterTest, ARedriveKeepsAMessageWhoseDestinationHasJustBeenDeleted) {
+    constexpr const char* dead = "arn:aws:sqs:us-east-1:000000000000:dead";
+    broker::SimCluster& nodes = cluster_.nodes();
+    nodes.node(0).begin(broker::ChangeDefinitions{{broker::RaiseFeatureLevel{}}, {}});
+    cluster_.call(1, "CreateQueue", {{"QueueName", "dead"}});
+    const json::object redrive{{"deadLetterTargetArn", dead}, {"maxReceiveCount", 1}};
+    cluster_.create("work", {{"RedrivePolicy", json::serialize(redrive)}});
+    send(1, "dead", "a");
+    nodes.stall(1, 0);
+    cluster_.call(
+        1,
+        "StartMessageMoveTask",
+        {{"SourceArn", dead}, {"DestinationArn", "arn:aws:sqs:us-east-1:000000000000:q"}});
+    cluster_.advance(100ms);
+    cluster_.call(0, "DeleteQueue", {{"QueueUrl", "q"}});
+    nodes.unstall_all();
+    cluster_.advance(1s);
+    EXPECT_EQ(cluster_.counts(1, "dead"), "1 0 0");
+}
+
 class RouterLimitTest : public RouterTest {
 protected:
     RouterLimitTest() : RouterTest({.forwarded_bytes_max = 1500}) {}
