@@ -4,6 +4,8 @@
 #include "broker/core/context/ignored_deduplication.h"
 #include "broker/core/delivery/deduplication.h"
 #include "broker/core/delivery/resent_publishes.h"
+#include "broker/core/message/death_headers.h"
+#include "broker/core/message/delay.h"
 #include "broker/core/queue/key_table.h"
 #include "broker/core/topology/queue_arguments.h"
 
@@ -322,10 +324,12 @@ bool QueueLimits::has_room_for(const Queue& queue, const Message& message) const
     // That must not drop a message of which no publisher learns anything.
     if (!over_length(queue, 1, message.body().size())) return true;
     if (queue.refuses_when_full && awaits_held(queue)) return true;
-    const bool is_forwarded =
-        message.provenance() == Provenance::moved || message.provenance() == Provenance::delayed;
-    return (is_subscriber_queue(queue.entry) || (is_forwarded && queue.refuses_when_full)) &&
-           awaits_claims(queue, core_.now.monotonic);
+    if (!awaits_claims(queue, core_.now.monotonic)) return false;
+    // A shovel or a move keeps a rejected message, whereas a dead letter would be lost.
+    const bool cannot_return = message.provenance() == Provenance::delayed ||
+                               (message.provenance() == Provenance::moved &&
+                                (last_death_queue(message) || was_delayed(message)));
+    return is_subscriber_queue(queue.entry) || (cannot_return && queue.refuses_when_full);
 }
 
 void QueueLimits::arm_ack_timeout(Queue& queue) {

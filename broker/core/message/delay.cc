@@ -78,6 +78,12 @@ std::uint64_t time_header(const Message& message, ByteView name) {
 
 std::uint64_t delay_of(const Message& message) { return time_header(message, kDelay); }
 
+bool was_delayed(const Message& message) {
+    const TableView headers(Properties(message.properties()).headers().value_or(ByteView()));
+    const auto value = headers.find(kDelay);
+    return value && milliseconds(*value).value_or(0) < 0;
+}
+
 std::uint64_t due_at_ms(const Message& message) {
     const std::uint64_t delay = delay_of(message);
     return message.published_at_ms() + delay - std::min(delay, time_header(message, kElapsed));

@@ -8,6 +8,9 @@ namespace lvt::broker {
 /// Milliseconds, at most a thousand years, from a number of any kind or its digits; 0 where there is none, or it is not positive.
 std::uint64_t delay_of(const Message& message);
 
+/// Returns true if the message has the negative x-delay that after_delay() gives it.
+bool was_delayed(const Message& message);
+
 /// Returns the time at which the message is due, on the clock of its publication time.
 std::uint64_t due_at_ms(const Message& message);
 
