@@ -3,7 +3,7 @@
 from cases import case
 
 
-@case("1.2/message-ttl")
+@case("1.2/message-ttl", alone=True)
 def ttl_of_queue(t):
     """A message older than the queue's TTL is gone."""
     channel = t.connect().channel(awaits_confirms=True)
@@ -42,7 +42,7 @@ def ttl_zero_with_a_full_window(t):
     channel.passive(t.q("q"))
 
 
-@case("1.2/message-ttl")
+@case("1.2/message-ttl", alone=True)
 def ttl_of_unacked(t):
     """What is unacked does not expire; returned after its time it does."""
     channel = t.connect().channel()
@@ -80,7 +80,7 @@ def expiration_at_head_only(t):
     channel.get(t.q("q"))
 
 
-@case("1.2/expiration", "1.2/message-ttl")
+@case("1.2/expiration", "1.2/message-ttl", alone=True)
 def expiration_and_queue_ttl(t):
     """The smaller of the message's expiration and the queue's TTL counts."""
     channel = t.connect().channel(awaits_confirms=True)
@@ -125,7 +125,7 @@ def expiration_invalid_unroutable(t):
     channel.nothing()
 
 
-@case("1.2/expires")
+@case("1.2/expires", alone=True)
 def expires_unused(t):
     """A queue that nobody uses goes, with what is in it."""
     connection = t.connect()
@@ -135,7 +135,7 @@ def expires_unused(t):
     connection.channel().until_gone(t.q("q"))
 
 
-@case("1.2/expires")
+@case("1.2/expires", alone=True)
 def expires_while_consumed(t):
     """A queue with a consumer does not expire; after the last cancel its time starts."""
     connection = t.connect()
@@ -149,7 +149,7 @@ def expires_while_consumed(t):
     connection.channel().until_gone(t.q("q"))
 
 
-@case("1.2/expires", "1.2/dead-letter")
+@case("1.2/expires", "1.2/dead-letter", alone=True)
 def expires_does_not_dead_letter(t):
     """What lies in an expiring queue is not dead-lettered."""
     connection = t.connect()
@@ -162,7 +162,7 @@ def expires_does_not_dead_letter(t):
     channel.get(t.q("dead"))
 
 
-@case("1.2/expires", "1.3/cancel-notify")
+@case("1.2/expires", "1.3/cancel-notify", alone=True)
 def expires_under_unacked(t):
     """A message in hand by basic.get does not keep its queue; its ack is taken without a word."""
     connection = t.connect()
@@ -186,7 +186,7 @@ def expires_passive_declare_keeps(t):
     channel.passive(t.q("q"))
 
 
-@case("1.2/message-ttl", "1.4/x-death")
+@case("1.2/message-ttl", "1.4/x-death", alone=True)
 def ttl_order_of_expiry(t):
     """Messages expire in order; their dead letters arrive in that order."""
     channel = t.connect().channel()
