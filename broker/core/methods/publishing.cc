@@ -33,6 +33,14 @@ AmqpError publish_error(ReplyCode code, Bytes text) {
     return {code, std::move(text), amqp::BasicPublish::kClassId, amqp::BasicPublish::kMethodId};
 }
 
+/// A queue on another node is checked there.
+[[gnu::noinline]] bool redrives_into_full_queue(
+    Enqueuer& enqueuer, const SessionState& session, const Message& message) {
+    if (!is_redriven(session, message)) return false;
+    const QueueEntry* const queue = session.vhost->find_queue(message.routing_key());
+    return queue && queue->here && enqueuer.is_full(*queue->here, message);
+}
+
 }  // namespace
 
 void Publishing::publish(ChannelState& channel, Publish& command) {
@@ -69,9 +77,6 @@ void Publishing::publish(ChannelState& channel, Publish& command) {
         return transaction_buffer_.add(channel, command, *route);
     if (channel.session->traits.stores_state && command.publish_seqno) [[unlikely]]
         mark_publish(core_, *route, command.message);
-    if (is_redriven(*channel.session, *command.message) && !route->queues.empty() &&
-        enqueuer_.is_full(*route->queues.front(), *command.message)) [[unlikely]]
-        return nack_publish(core_, channel, command.publish_seqno);
     if (dispatcher_.behind() > 0) [[unlikely]]
         flow_control_.hold_back_if_behind(*channel.session, *route);
     if (!route->elsewhere.empty() && leader_wait_.wait(channel, *route, command)) [[unlikely]]
@@ -232,6 +237,9 @@ const Route* Publishing::route(ChannelState& channel, const Message& message) {
 }
 
 [[gnu::noinline]] bool Publishing::rewrite(ChannelState& channel, Publish& command) {
+    // A redriven message always has headers, so the check costs plain messages nothing here.
+    if (redrives_into_full_queue(enqueuer_, *channel.session, *command.message))
+        return nack_publish(core_, channel, command.publish_seqno), false;
     const Properties properties(command.message->properties());
     const ByteView bytes = properties.headers().value_or(ByteView());
     const amqp::TableView headers(bytes);

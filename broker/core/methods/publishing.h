@@ -60,7 +60,7 @@ private:
     /// Does the work of route() when the channel's cache has no entry.
     const Route* find_route(ChannelState& channel, const Message& message);
     /// Collects the keys of the CC and BCC headers, hides BCC, and sets the address for direct
-    /// replies. Returns false if it has failed the channel.
+    /// replies. Returns false if it has failed the channel, or has nacked a redrive.
     bool rewrite(ChannelState& channel, Publish& command);
     /// Routes the message by all its keys. Returns null if it has failed the channel.
     const Route* route_copies(ChannelState& channel, const Publish& command);
