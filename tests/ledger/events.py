@@ -6,7 +6,7 @@ import time
 import released
 from backups import Copy
 from deployment import api, ctl, eventually
-from leveret_broker import LEVERET
+from leveret_broker import LEVERET, suspend
 from queues import expire_unused
 
 # This outlasts the election of a new leader.
@@ -90,7 +90,7 @@ class HangAndKill(Kill):
     """The victim hangs first, so it takes requests with it that it has never read."""
 
     def end(self, node):
-        node.broker.process.send_signal(signal.SIGSTOP)
+        suspend(node.broker.process)
         time.sleep(STALL_S)
         super().end(node)
 
@@ -145,7 +145,7 @@ class Hang(Event):
     interrupts = is_failure = True
 
     def happen(self, deployment, victim):
-        victim.broker.process.send_signal(signal.SIGSTOP)
+        suspend(victim.broker.process)
         time.sleep(OUTAGE_S)
         victim.broker.process.send_signal(signal.SIGCONT)
 

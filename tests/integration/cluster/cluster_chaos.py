@@ -205,7 +205,7 @@ class Round:
 
     def hang(self, node):
         self.ledger.note(f"node {node.number} hangs")
-        os.kill(node.process.pid, signal.SIGSTOP)
+        leveret_broker.suspend(node.process)
         yield
         os.kill(node.process.pid, signal.SIGCONT)
         self.ledger.note(f"node {node.number} hangs no more")

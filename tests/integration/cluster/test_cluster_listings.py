@@ -181,7 +181,7 @@ class QueuesTest(ListingCase):
         asked, home = self.nodes[:2]
         self.declared(asked, "here", 1)
         self.declared(home, "there", 2)
-        os.kill(home.broker.process.pid, signal.SIGSTOP)
+        leveret_broker.suspend(home.broker.process)
         try:
             self.check_down(asked, home)
         finally:

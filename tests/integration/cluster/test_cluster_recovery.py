@@ -105,7 +105,7 @@ class Checks(FailingCluster):
         home, _, hung = cluster.nodes
         self.fill(self.channel(home), "q")
         self.await_check(home, "node-is-quorum-critical", 200)
-        hung.broker.process.send_signal(signal.SIGSTOP)
+        leveret_broker.suspend(hung.broker.process)
         self.assertIn("queue 'q' in vhost '/' would lose quorum",
                       self.ctl(home, "check_if_node_is_quorum_critical", code=69))
         hung.broker.process.send_signal(signal.SIGCONT)

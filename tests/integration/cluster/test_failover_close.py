@@ -26,7 +26,7 @@ class FailoverCloseTest(OperateCase):
         witness = self.channel(other)
         witness.confirm_delivery()
         witness.basic_publish("", "q", b"before")
-        leader.broker.process.send_signal(signal.SIGSTOP)
+        leveret_broker.suspend(leader.broker.process)
         try:
             # This confirm can only come from a new leader.
             witness.basic_publish("", "q", b"during")

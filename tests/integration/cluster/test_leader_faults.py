@@ -2,7 +2,6 @@
 
 import json
 import math
-import os
 import signal
 import time
 
@@ -90,8 +89,7 @@ class LeaderFaults(OperateCase):
         old.basic_qos(prefetch_count=1)
         deliveries = old.consume("q")
         held = next(deliveries)[0]
-        first.broker.process.send_signal(signal.SIGSTOP)
-        os.waitpid(first.broker.process.pid, os.WUNTRACED)
+        leveret_broker.suspend(first.broker.process)
         began = time.monotonic()
         # The leader reads this acknowledgement first when it wakes, and has credit again.
         old.basic_ack(held.delivery_tag)

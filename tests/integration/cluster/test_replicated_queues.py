@@ -235,7 +235,7 @@ class ReplicatedTest(OperateCase):
         members = self.members(home)[0]
         leaving, stalled = [node for node in cluster.nodes[1:] if self.name(node) in members]
         # Another shard must be copied to the stalled node, so the handover cannot end.
-        stalled.broker.process.send_signal(signal.SIGSTOP)
+        leveret_broker.suspend(stalled.broker.process)
         with ThreadPoolExecutor() as pool:
             left = pool.submit(self.ctl, leaving, "leave_cluster")
             await_true(lambda: self.name(leaving) not in self.members(home)[0], home.log)
@@ -261,7 +261,7 @@ class ReplicatedTest(OperateCase):
         channel = self.channel(leaving)
         channel.queue_declare("local")
         # Another shard must be copied to the stalled node, so the handover cannot end.
-        stalled.broker.process.send_signal(signal.SIGSTOP)
+        leveret_broker.suspend(stalled.broker.process)
         with ThreadPoolExecutor() as pool:
             left = pool.submit(self.ctl, leaving, "leave_cluster", code=69)
             await_true(lambda: self.name(leaving) not in self.members(home)[0], home.log)

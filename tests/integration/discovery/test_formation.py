@@ -57,7 +57,7 @@ class FormationTest(unittest.TestCase):
         cluster = self.cluster(3, hint=3)
         hanging = cluster.nodes[2]
         cluster.start([hanging])
-        os.kill(hanging.broker.process.pid, signal.SIGSTOP)
+        leveret_broker.suspend(hanging.broker.process)
         cluster.start(cluster.nodes[:2])
         found = cluster.await_members(2, cluster.nodes[:2])
         os.kill(hanging.broker.process.pid, signal.SIGCONT)

@@ -1,7 +1,6 @@
 """Nodes of a cluster as processes of this machine, each with its own data directory and a peer port that nobody else takes."""
 
 import json
-import os
 import queue
 import shutil
 import signal
@@ -16,7 +15,7 @@ from pathlib import Path
 
 import pika
 
-from leveret_broker import LEVERET, Broker
+from leveret_broker import LEVERET, Broker, suspend
 from peer_relay import PeerRelay
 
 # What has not happened by then does not happen; nothing is measured against it.
@@ -96,8 +95,7 @@ def await_true(true, explain, pause_s=0.05):
 def suspended(node):
     """Makes the node hang, with its connections open."""
     process = node.broker.process
-    process.send_signal(signal.SIGSTOP)
-    os.waitpid(process.pid, os.WUNTRACED)
+    suspend(process)
     try:
         yield
     finally:

@@ -43,6 +43,16 @@ def spawn(arguments, **options):
     return subprocess.Popen(arguments, preexec_fn=die_with_parent, **options)
 
 
+def suspend(process):
+    """Sends SIGSTOP, and waits until all threads have stopped.
+
+    The kernel gives the signal to one thread. On a busy machine, the others can still handle
+    requests until that thread gets a processor.
+    """
+    process.send_signal(signal.SIGSTOP)
+    os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+
+
 @functools.cache
 def tables():
     """Returns the output of `leveret tables`."""
@@ -132,6 +142,8 @@ class Broker:
     def stop(self):
         """SIGTERM, as an operator does; returns the exit code."""
         self.process.terminate()
+        # A test that has failed may have left the broker suspended.
+        self.process.send_signal(signal.SIGCONT)
         return self.process.wait()
 
     def kill(self):

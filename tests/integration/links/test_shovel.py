@@ -329,7 +329,7 @@ class Restarts(ShovelCase):
         self.declare("in")
         self.shovel(dest_uri=other.url)
         self.await_running()
-        other.process.send_signal(signal.SIGSTOP)
+        leveret_broker.suspend(other.process)
         publish(self.channel, "in", numbered(0, 5))
         self.wait(lambda: self.status()["pending"] == 5)
         other.process.send_signal(signal.SIGCONT)

@@ -10,7 +10,7 @@ from pathlib import Path
 from unittest import mock
 
 import small_volume
-from leveret_broker import main, needs_own_broker
+from leveret_broker import main, needs_own_broker, suspend
 from link_peers import PERSISTENT, Leveret, bodies, depth, eventually, receive
 
 MB = 1_000_000
@@ -125,7 +125,7 @@ class Memory(unittest.TestCase):
                 "x-queue-type": "quorum", "x-delivery-limit": 0})
             shovel(near, name, far.uri, name, silent.uri + "?heartbeat=0")
         eventually(lambda: {row["state"] for row in near.do("GET", "/shovels")} == {"running"})
-        silent.broker.process.send_signal(signal.SIGSTOP)
+        suspend(silent.broker.process)
         self.addCleanup(silent.broker.process.send_signal, signal.SIGCONT)
         for name in names:
             channel.basic_publish("", name, large(name, 12), PERSISTENT)

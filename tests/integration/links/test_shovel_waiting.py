@@ -1,7 +1,5 @@
 """What a link does with its messages while the destination does not take them."""
 
-import os
-import signal
 import time
 
 import pika
@@ -42,9 +40,7 @@ class Waiting(WaitingCase):
         self.declare("in", queue_type="quorum", delivery_limit=0)
         self.shovel(dest_uri=far.url)
         self.await_running()
-        far.process.send_signal(signal.SIGSTOP)
-        # Until all its threads have stopped, it could store a message without confirming it.
-        os.waitid(os.P_PID, far.process.pid, os.WSTOPPED)
+        leveret_broker.suspend(far.process)
         publish(self.channel, "in", numbered(0, 5))
         self.wait(lambda: self.consumers("in") == 0)
         self.time_out_often()

@@ -7,10 +7,9 @@ import ssl
 import subprocess
 import threading
 import urllib.parse
-from pathlib import Path
 
 from cluster_nodes import PortHolder, await_true
-from leveret_broker import spawn
+from leveret_broker import spawn, suspend
 
 BASE = "dc=example,dc=org"
 PEOPLE = f"ou=people,{BASE}"
@@ -75,12 +74,7 @@ class Slapd:
                         or other.connect_ex(("127.0.0.1", last)))
 
     def freeze(self):
-        self.process.send_signal(signal.SIGSTOP)
-        await_true(self._is_frozen, lambda: "slapd still runs")
-
-    def _is_frozen(self):
-        return all(one.read_text().rpartition(") ")[2].startswith("T")
-                   for one in Path(f"/proc/{self.process.pid}/task").glob("*/stat"))
+        suspend(self.process)
 
     def thaw(self):
         self.process.send_signal(signal.SIGCONT)

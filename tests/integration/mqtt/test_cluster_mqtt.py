@@ -99,7 +99,7 @@ class ClusterMqtt(OperateCase):
         hung, other, _ = self.nodes
         self.connect(other, "device", will=Message("status", "offline"))
         self.queue_leader(self.members, "amq.mqtt.sessions")
-        hung.broker.process.send_signal(signal.SIGSTOP)
+        leveret_broker.suspend(hung.broker.process)
         with socket.create_connection(("127.0.0.1", self.ports[hung])) as abandoned:
             abandoned.sendall(packet(CONNECT, text("MQTT") + b"\4\2\0\0" + text("device")))
         time.sleep(3)

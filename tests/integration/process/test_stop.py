@@ -13,7 +13,7 @@ import pika
 from chaos_clients import AMQP_PORT, BROKEN
 from cluster_nodes import await_true
 from discovered_cluster import DiscoveryCase
-from leveret_broker import LEVERET, needs_own_broker, spawn
+from leveret_broker import LEVERET, needs_own_broker, spawn, suspend
 
 # Every wait for something silent is longer than this.
 GIVE_UP_S = 60
@@ -107,7 +107,7 @@ class StopTest(DiscoveryCase):
         self.connect(away).channel().queue_declare("q", durable=True)
         client = self.connect(here)
         await_true(lambda: self.is_served(here), lambda: here.log())
-        os.kill(away.process.pid, signal.SIGSTOP)
+        suspend(away.process)
         # The answer to the last one would come from the silent node.
         channel = client.channel()
         for _ in range(100):

@@ -14,7 +14,7 @@ import pika
 
 import file_faults
 from cluster_nodes import Node, OperateCase, PortHolder, await_true, connect, hang_up
-from leveret_broker import Broker, needs_own_broker
+from leveret_broker import Broker, needs_own_broker, suspend
 from stream_clients import TRACKED, Reader, append, declare
 
 PERSISTENT = pika.BasicProperties(delivery_mode=2)
@@ -101,7 +101,7 @@ class ReplicaCase(OperateCase):
         node.await_ready()
 
     def snapshot(self, node, target):
-        node.broker.process.send_signal(signal.SIGSTOP)
+        suspend(node.broker.process)
         shutil.copytree(node.data, target, ignore=shutil.ignore_patterns("ballast", "*.sock"))
         node.broker.process.send_signal(signal.SIGCONT)
 
