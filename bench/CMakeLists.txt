@@ -16,6 +16,7 @@ leveret_micro_bench(micro/raft_bench.cc LIBRARIES leveret_raft)
 leveret_micro_bench(micro/scaling_bench.cc LIBRARIES leveret_core)
 leveret_micro_bench(micro/session_bench.cc LIBRARIES leveret_amqp)
 leveret_micro_bench(micro/storage_bench.cc LIBRARIES leveret_storage)
+leveret_micro_bench(micro/topic_bench.cc LIBRARIES leveret_core)
 
 # ZeroMQ and SQLite are only what this benchmark compares with, so the others build without them.
 find_library(ZMQ_LIBRARY zmq)

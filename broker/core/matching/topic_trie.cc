@@ -4,6 +4,9 @@
 #include "protocol/base/assert.h"
 #include "protocol/base/string_hash.h"
 
+#include <boost/container/flat_map.hpp>
+#include <boost/container/static_vector.hpp>
+
 #include <algorithm>
 #include <functional>
 #include <optional>
@@ -73,6 +76,30 @@ std::optional<ByteView> all_words(ByteView key) {
     return key;
 }
 
+/// This is a set of positions in a KeyPart. Bit 0 is its start, and bit i is the end of word i.
+using WordPositions = std::uint64_t;
+
+/// A walk matches all words of such a part at once, so that it visits each node only once for them.
+struct KeyPart {
+    static constexpr std::size_t kWordsMax = 63;
+
+    /// Takes as many words from `rest` as fit.
+    explicit KeyPart(std::optional<ByteView>& rest) {
+        for (std::size_t count = 0; count < kWordsMax; ++count, end <<= 1) {
+            const auto word = next_word(rest);
+            if (!word) break;
+            starts[*word] |= end;
+        }
+    }
+
+    /// These are the positions at which each word starts.
+    boost::container::flat_map<
+        ByteView, WordPositions, std::less<>,
+        boost::container::static_vector<std::pair<ByteView, WordPositions>, kWordsMax>>
+        starts;
+    WordPositions end = 1;
+};
+
 /// What keys have led to lately: of a few hundred hot keys none is taken apart again. One place a key; who comes later takes it over.
 class KnownKeys {
 public:
@@ -124,7 +151,9 @@ struct TopicTrie::Node {
     std::unique_ptr<Node> hash;
     DestinationSet destinations;
     bool is_hash = false;
-    /// The last step of a walk that came here: each node counts once a word, however many ways lead to it.
+    /// The node's pattern matched the key up to the end of the part in which it was `reached`.
+    mutable bool has_matched = false;
+    /// This is the last step of a walk that has visited the node. Each KeyPart is one step.
     mutable std::uint64_t reached = 0;
     /// The root's: null where there is none, as after each change.
     std::unique_ptr<KnownKeys> known;
@@ -158,19 +187,31 @@ struct TopicTrie::Node {
         bytes -= node_size(*word);
         if (*word != "*" && *word != "#") words.erase(words.find(*word));
     }
-    /// The child `#` matches no word here, and its own as well.
-    void reach(std::uint64_t step, std::vector<const Node*>& out) const {
-        for (const Node* node = this; node && node->reached != step; node = node->hash.get()) {
-            node->reached = step;
-            out.push_back(node);
+    /// Visits this node, whose pattern matches the key up to each position in `at`, and all nodes
+    /// below it that the rest of the part leads to.
+    void visit(const KeyPart& part, WordPositions at, Walk& walk) const {
+        if (at == 0) return;
+        ++walk.visits;
+        if (has_matched && reached + 1 == walk.step) at |= 1;
+        // A hash matches up to every position from its first one on.
+        if (is_hash) at |= (0 - at) & (part.end | (part.end - 1));
+        reached = walk.step;
+        has_matched = (at & part.end) != 0;
+        if (has_matched) walk.here.push_back(this);
+        if (hash) hash->visit(part, at, walk);
+        if (star) star->visit(part, (at & ~part.end) << 1, walk);
+        if (words.size() < part.starts.size()) {
+            for (const auto& [word, next] : words) {
+                if (const auto found = part.starts.find(word); found != part.starts.end())
+                    next->visit(part, (at & found->second) << 1, walk);
+            }
+            return;
         }
-    }
-    /// What one more word leads to. `#` takes that, too, and stays where it is.
-    void take(ByteView word, std::uint64_t step, std::vector<const Node*>& out) const {
-        if (is_hash) reach(step, out);
-        if (star) star->reach(step, out);
-        if (const auto found = words.find(word); found != words.end())
-            found->second->reach(step, out);
+        for (const auto& [word, starts] : part.starts) {
+            if ((at & starts) == 0) continue;
+            if (const auto found = words.find(word); found != words.end())
+                found->second->visit(part, (at & starts) << 1, walk);
+        }
     }
 };
 
@@ -195,41 +236,46 @@ void TopicTrie::erase(ByteView pattern, Destination destination) {
     root_->erase(all_words(pattern), destination, memory_bytes_);
 }
 
-/// To all nodes whose patterns match the key. A word costs no more than there are nodes.
-void TopicTrie::walk(ByteView routing_key) const {
-    walk_.here.clear();
-    root_->reach(++walk_.step, walk_.here);
+std::size_t TopicTrie::walk(ByteView routing_key) const {
+    walk_.here.assign(1, root_.get());
+    walk_.visits = 0;
+    // The skipped step keeps the last key's matches from counting for this one.
+    ++walk_.step;
     std::optional<ByteView> rest = all_words(routing_key);
-    while (const auto word = next_word(rest)) {
+    do {
+        const KeyPart part(rest);
         walk_.before.swap(walk_.here);
         walk_.here.clear();
         ++walk_.step;
-        for (const Node* const node : walk_.before) node->take(*word, walk_.step, walk_.here);
-    }
+        // Ancestors come first in this list, so a node that they have not reached gets no other visit.
+        for (const Node* const node : walk_.before)
+            if (node->reached != walk_.step) node->visit(part, 1, walk_);
+    } while (rest);
+    return walk_.visits;
 }
 
-void TopicTrie::match(ByteView routing_key, std::vector<Destination>& out) const {
+std::size_t TopicTrie::match(ByteView routing_key, std::vector<Destination>& out) const {
     if (!root_->known) root_->known = std::make_unique<KnownKeys>();
     if (const auto* const found = root_->known->find(routing_key)) {
         out.insert(out.end(), found->begin(), found->end());
-        return;
+        return 0;
     }
     const std::size_t before = out.size();
-    walk(routing_key);
+    const std::size_t visits = walk(routing_key);
     for (const Node* const node : walk_.here) node->destinations.append_to(out);
     root_->known->remember(routing_key, std::span(out).subspan(before));
+    return visits;
 }
 
 std::size_t TopicTrie::match_any(std::span<const Bytes> keys, std::vector<Destination>& out) const {
     std::unordered_set<const Node*> appended;
-    std::size_t examined = 0;
+    std::size_t visits = 0;
     for (const Bytes& key : keys) {
-        walk(key);
-        examined += walk_.here.size();
+        visits += walk(key);
         for (const Node* const node : walk_.here)
             if (appended.insert(node).second) node->destinations.append_to(out);
     }
-    return examined;
+    return visits;
 }
 
 }  // namespace lvt::broker

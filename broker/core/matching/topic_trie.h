@@ -23,9 +23,9 @@ public:
     /// Requires that it was inserted; as often as it was.
     void erase(ByteView pattern, Destination destination);
     /// Appends the destinations of every pattern that matches. One may appear more than once.
-    void match(ByteView routing_key, std::vector<Destination>& out) const;
+    /// Returns the number of visits to nodes.
+    std::size_t match(ByteView routing_key, std::vector<Destination>& out) const;
     /// Does the same for several keys, but appends the destinations of each pattern only once.
-    /// Returns the number of patterns that it has examined.
     std::size_t match_any(std::span<const Bytes> keys, std::vector<Destination>& out) const;
 
     /// Returns the memory of all nodes except the root. Patterns share the nodes of their prefixes.
@@ -36,7 +36,8 @@ public:
 
 private:
     struct Node;
-    void walk(ByteView routing_key) const;
+    /// Leaves the nodes whose patterns match in `walk_.here`, and returns the number of visits.
+    std::size_t walk(ByteView routing_key) const;
 
     std::unique_ptr<Node> root_;
     std::uint64_t memory_bytes_ = 0;
@@ -45,6 +46,7 @@ private:
         std::vector<const Node*> here;
         std::vector<const Node*> before;
         std::uint64_t step = 0;
+        std::size_t visits = 0;
     };
     mutable Walk walk_;
 };

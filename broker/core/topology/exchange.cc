@@ -119,12 +119,13 @@ std::size_t Exchange::match(
     std::vector<Destination>& out) const {
     switch (type_) {
         case ExchangeType::direct:
-        case ExchangeType::topic:
-            match_key(message.routing_key(), out);
-            if (type_ == ExchangeType::topic && !more_keys.empty())
-                return 1 + more_keys.size() + topic_.match_any(more_keys, out);
-            for (const Bytes& key : more_keys) match_key(key, out);
+            match_direct(message.routing_key(), out);
+            for (const Bytes& key : more_keys) match_direct(key, out);
             return 1 + more_keys.size();
+        case ExchangeType::topic: {
+            const std::size_t work = 1 + topic_.match(message.routing_key(), out);
+            return more_keys.empty() ? work : work + topic_.match_any(more_keys, out);
+        }
         case ExchangeType::federation_upstream:
             if (may_go_downstream(arguments, message))
                 for (const auto& [key, destination] : bindings_) out.push_back(destination);
@@ -163,8 +164,7 @@ const std::vector<Exchange::Choice>& Exchange::choices() const {
     return choices_;
 }
 
-void Exchange::match_key(ByteView routing_key, std::vector<Destination>& out) const {
-    if (type_ == ExchangeType::topic) return topic_.match(routing_key, out);
+void Exchange::match_direct(ByteView routing_key, std::vector<Destination>& out) const {
     const auto bucket = direct_.find(routing_key);
     if (bucket != direct_.end()) bucket->second.append_to(out);
 }

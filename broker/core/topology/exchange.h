@@ -124,7 +124,7 @@ private:
     };
 
     const std::vector<Choice>& choices() const;
-    void match_key(ByteView routing_key, std::vector<Destination>& out) const;
+    void match_direct(ByteView routing_key, std::vector<Destination>& out) const;
     void choose(const Message& message, std::uint64_t lot, std::vector<Destination>& out) const;
     void choose_local(std::uint64_t lot, std::vector<Destination>& out) const;
 

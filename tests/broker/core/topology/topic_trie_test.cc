@@ -64,6 +64,18 @@ TEST(TopicTrie, ManyHashesCostNoMoreThanTheirNodes) {
     EXPECT_FALSE(matches(pattern + ".b", key));
 }
 
+TEST(TopicTrie, ALongKeyVisitsEachNodeOnlyTwice) {
+    std::string tail;
+    for (int i = 0; i < 120; ++i) tail += ".a";
+    TopicTrie trie;
+    trie.insert("#" + tail, numbered(0));
+    std::vector<Destination> out;
+    const std::size_t visits = trie.match("a" + tail, out);
+    EXPECT_EQ(out, std::vector{numbered(0)});
+    EXPECT_GT(visits, 120u);
+    EXPECT_LE(visits, 2 * 122u);
+}
+
 TEST(DestinationSet, CountsBindingsOfFewAndOfMany) {
     DestinationSet set;
     constexpr std::size_t kCount = 100;
@@ -129,6 +141,42 @@ TEST(TopicTrie, AgreesWithAScan) {
             ASSERT_EQ(actual, expected) << join(patterns[i]) << " and " << join(key);
         }
     }
+}
+
+TEST(TopicTrie, AgreesWithAScanForKeysOfSeveralParts) {
+    std::mt19937_64 random(1);
+    std::size_t matched = 0;
+    std::size_t missed = 0;
+    for (std::size_t size = 55; size < 200; ++size) {
+        std::vector<std::string> key(size);
+        for (auto& word : key) word = random() % 8 == 0 ? "b" : "a";
+        TopicTrie trie;
+        // Each pattern is the key with wildcards in it, and perhaps with a wrong word.
+        std::vector<std::vector<std::string>> patterns(20, key);
+        for (std::size_t i = 0; i < patterns.size(); ++i) {
+            auto& pattern = patterns[i];
+            for (const char* const word : {"*", "*", "b", "#", "#"}) {
+                if (random() % 3 == 0) continue;
+                const std::size_t at = random() % pattern.size();
+                const std::size_t more = *word == '#' ? random() % (pattern.size() - at) : 0;
+                const auto first = pattern.begin() + static_cast<std::ptrdiff_t>(at);
+                *pattern.erase(first, first + static_cast<std::ptrdiff_t>(more)) = word;
+            }
+            trie.insert(join(pattern), numbered(i));
+        }
+        for (int change = 0; change < 2; ++change, key.pop_back()) {
+            std::vector<Destination> found;
+            trie.match(join(key), found);
+            for (std::size_t i = 0; i < patterns.size(); ++i) {
+                const bool expected = slow_match(patterns[i], 0, key, 0);
+                ASSERT_EQ(std::ranges::count(found, numbered(i)), expected ? 1 : 0)
+                    << join(patterns[i]) << " and " << join(key);
+                ++(expected ? matched : missed);
+            }
+        }
+    }
+    EXPECT_GT(matched, 1000u);
+    EXPECT_GT(missed, 1000u);
 }
 
 }  // namespace
