@@ -1,5 +1,7 @@
 #include "broker/core/admin/peek_job.h"
 
+#include <cstring>
+
 namespace lvt::broker {
 
 using storage::Seq;
@@ -12,7 +14,10 @@ constexpr std::uint64_t kScannedMax = 10'000;
 constexpr std::uint64_t kBytesMax = 16 * 1024 * 1024;
 constexpr std::size_t kReadsMax = 32;
 
-bool holds(ByteView text, ByteView wanted) { return text.find(wanted) != ByteView::npos; }
+/// The time of ByteView::find can grow with the product of the two sizes, and that of memmem cannot.
+bool holds(ByteView text, ByteView wanted) {
+    return !text.empty() && ::memmem(text.data(), text.size(), wanted.data(), wanted.size());
+}
 
 }  // namespace
 
