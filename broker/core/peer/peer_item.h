@@ -224,7 +224,7 @@ struct PeerClientName {
     Bytes name;
 };
 
-/// Takes the place of PeerRefused if only full queues of MQTT subscribers were to get the message.
+/// Takes the place of PeerRefused for a publish that has met Acceptance::passed_over.
 /// The publish still succeeds if a queue elsewhere takes it (see resent_publishes.h).
 struct PeerPassedOver {
     std::uint64_t number = 0;

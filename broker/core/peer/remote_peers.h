@@ -31,7 +31,8 @@ struct RemoteWait {
     std::size_t awaited = 0;
     /// Of a publish: a queue refused it, or its node is gone.
     bool refused = false;
-    /// So many parts have not passed the message over. It is 0 unless PublishMark::needs_one_taker.
+    /// So many parts have not passed the message over. It is 0 unless the message is a moved one, or
+    /// has PublishMark::needs_one_taker.
     std::size_t takers = 0;
     /// What happens then, when its ticket is durable too. Nothing where nobody cares any more.
     std::optional<Waiter> then;

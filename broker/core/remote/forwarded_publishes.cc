@@ -50,11 +50,12 @@ ForwardedPublishes::Published ForwardedPublishes::publish(
         else
             misses_queue = misses_queue || !is_deleted(core_.topology, uid);
     }
-    // A mover would delete its original, although the copy's queue is gone.
-    misses_queue |= queues.empty() && published->provenance() == Provenance::moved;
     const Enqueued enqueued = enqueuer_.enqueue(queues, MessagePtr(published), Origin::publisher);
     dead_letters_.add_rejected(enqueued);
-    const Published out{misses_queue ? Acceptance::refused : enqueued.acceptance, enqueued.stored};
+    Published out{misses_queue ? Acceptance::refused : enqueued.acceptance, enqueued.stored};
+    // A mover must keep its original, unless a queue elsewhere takes the copy.
+    if (queues.empty() && !misses_queue && published->provenance() == Provenance::moved)
+        out.acceptance = Acceptance::passed_over;
     queues.clear();
     queues_ = std::move(queues);
     return out;

@@ -1,6 +1,7 @@
 """A shovel in a cluster has one owner, which moves at a failure and stops when it is cut off."""
 
 import json
+import threading
 import time
 from types import SimpleNamespace
 
@@ -142,6 +143,33 @@ class OwnQueues(OperateCase):
         arrived = set()
         while arrived != {"odd", "known", "later"}:
             arrived.update(bodies(channel, "out", 1))
+
+
+class LeavingSubscribers(OperateCase):
+    def test_a_deleted_queue_makes_a_shovel_repeat_nothing_to_the_others(self):
+        members = self.cluster(replicate="durable")
+        connection = connect(members.nodes[0])
+        self.addCleanup(hang_up, connection)
+        channel = connection.channel()
+        for name in ("in", "jobs"):
+            channel.queue_declare(name, durable=True)
+        channel.queue_bind("jobs", "amq.fanout")
+        self.ctl(members.nodes[0], "set_parameter", "shovel", "s", json.dumps({
+            "src-uri": "amqp://", "src-queue": "in",
+            "dest-uri": "amqp://", "dest-exchange": "amq.fanout"}))
+        for turn in range(60):
+            subscriber = connect(members.nodes[turn % 3])
+            subscribing = subscriber.channel()
+            queue = subscribing.queue_declare("", exclusive=True).method.queue
+            subscribing.queue_bind(queue, "amq.fanout")
+            batch = numbered(100 * turn, 100 * turn + 100)
+            publish(channel, "in", batch[:50])
+            # The shovel's node goes on routing to the queue until it learns of the deletion.
+            leaving = threading.Thread(target=subscriber.close)
+            leaving.start()
+            publish(channel, "in", batch[50:])
+            leaving.join()
+            self.assertEqual(batch, bodies(channel, "jobs", 100))
 
 
 class SourceAtAnotherNode(OperateCase):
