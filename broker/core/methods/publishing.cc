@@ -92,6 +92,9 @@ bool Publishing::publish_to(
     if (core_.any_traced) tracer_.on_published(channel, message, route);
     const bool replied = (route.empty() || command.more_keys) && replies_.deliver(channel, command);
     if (route.empty()) {
+        // A redrive deletes its original at the confirm, and its destination has just been deleted.
+        if (is_redriven(*channel.session, message))
+            return nack_publish(core_, channel, command.publish_seqno), false;
         if (!replied) count_unroutable(channel, command.mandatory);
         if (command.mandatory && !replied) {
             core_.effects(channel.session->lane)

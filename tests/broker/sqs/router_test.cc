@@ -191,6 +191,25 @@ TEST_F(RouterTest, ARedriveKeepsAMessageWhoseDestinationHasJustBeenDeleted) {
     EXPECT_EQ(cluster_.counts(1, "dead"), "1 0 0");
 }
 
+TEST_F(RouterTest, ARedriveKeepsAMessageWhoseDestinationIsDeletedWhileItWaits) {
+    constexpr const char* dead = "arn:aws:sqs:us-east-1:000000000000:dead";
+    cluster_.call(1, "CreateQueue", {{"QueueName", "dead"}});
+    const json::object redrive{{"deadLetterTargetArn", dead}, {"maxReceiveCount", 1}};
+    cluster_.create("work", {{"RedrivePolicy", json::serialize(redrive)}});
+    send(1, "dead", "a");
+    cluster_.nodes().cut(1, 0);
+    cluster_.call(
+        1,
+        "StartMessageMoveTask",
+        {{"SourceArn", dead}, {"DestinationArn", "arn:aws:sqs:us-east-1:000000000000:q"}});
+    cluster_.advance(100ms);
+    ASSERT_EQ(cluster_.counts(1, "dead"), "0 1 0");
+    cluster_.call(0, "DeleteQueue", {{"QueueUrl", "q"}});
+    cluster_.nodes().join(1, 0);
+    cluster_.advance(1s);
+    EXPECT_EQ(cluster_.counts(1, "dead"), "1 0 0");
+}
+
 class RouterLimitTest : public RouterTest {
 protected:
     RouterLimitTest() : RouterTest({.forwarded_bytes_max = 1500}) {}
