@@ -30,7 +30,7 @@ void match_long_key(benchmark::State& state) {
         benchmark::Counter::kIsIterationInvariantRate | benchmark::Counter::kInvert};
 }
 
-BENCHMARK(match_long_key)->Arg(40)->Arg(80)->Arg(120);
+BENCHMARK(match_long_key)->Arg(70)->Arg(120);
 
 }  // namespace
 }  // namespace lvt::broker
