@@ -98,7 +98,8 @@ bool DirectReplies::deliver(const VirtualHost& vhost, ByteView name, const Messa
     }
     SessionState& session = *channel->session;
     if (session.delivery_credit.used > kReplyBytesMax) return false;
-    session.delivery_credit.take(message->charge());
+    MessagePtr shown = as_seen(core_.pool, message);
+    session.delivery_credit.take(shown->charge());
     count_reply(*channel);
     core_.effects(session.lane)
         .push_back(Deliver{
@@ -108,7 +109,7 @@ bool DirectReplies::deliver(const VirtualHost& vhost, ByteView name, const Messa
             true,
             channel->reply_slot,
             kReplyIndex,
-            as_seen(core_.pool, message)});
+            std::move(shown)});
     return true;
 }
 

@@ -130,7 +130,6 @@ void Dispatcher::open(Queue& queue) {
 
 [[gnu::always_inline]] inline void Dispatcher::deliver(Queue& queue, Consumer& consumer) {
     QueuedMessage entry = queue.order.take_next();
-    ConsumerRound::charge(consumer, *entry.message);
     ChannelState& channel = *consumer.channel;
     SessionState& session = *channel.session;
     consumer.served_at = ++deliveries_;
@@ -168,6 +167,8 @@ void Dispatcher::open(Queue& queue) {
         index = consumer.unacked.push(
             {std::move(entry), queue.uid, 0, ordinal, core_.elapsed(), was_delivered});
     }
+    // The session returns the credit of the copy that it gets, which may lack hidden headers.
+    ConsumerRound::charge(consumer, *shown);
     core_.effects(session.lane)
         .emplace_back(Deliver{
             session.id,

@@ -63,8 +63,8 @@ Consumer& add_holder(CoreContext& core, ChannelState& channel, ConsumerSlot slot
 
 void deliver_to_holder(CoreContext& core, Consumer& holder, Queue& queue, QueuedMessage entry) {
     ChannelState& channel = *holder.channel;
-    ConsumerRound::charge(holder, *entry.message);
     MessagePtr shown = as_seen(core.pool, entry.message);
+    ConsumerRound::charge(holder, *shown);
     const bool was_delivered = std::exchange(entry.delivered, true);
     const DeliveryIndex index = holder.unacked.push(
         {std::move(entry), queue.uid, 0, channel.next_ordinal++, core.elapsed(), was_delivered});

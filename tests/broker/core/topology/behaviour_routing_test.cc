@@ -227,6 +227,16 @@ TEST_P(Routing, CopiesGoWhereCcAndBccSay) {
     }
 }
 
+TEST_P(Routing, HiddenHeadersUseUpNoDeliveryWindow) {
+    SimClient& c = client();
+    c.declare_queue(1, "q");
+    c.consume(1, "q", true);
+    const Bytes key(kDeliveryWindowBytes / 8, 'k');
+    const auto properties = PropertiesBuilder().set_headers(keys("BCC", {key}));
+    for (int i = 0; i < 20; ++i) publish(c, "", "q", "m", properties);
+    EXPECT_EQ(c.take_bodies().size(), 20u);
+}
+
 TEST_P(Routing, CopiesCountForMandatory) {
     SimClient& c = client();
     c.declare_queue(1, "q");
