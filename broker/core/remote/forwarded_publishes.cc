@@ -37,10 +37,19 @@ bool is_deleted(const Topology& topology, storage::QueueUid uid) {
     return uid < topology.next_queue_uid() && topology.find_entry(uid) == nullptr;
 }
 
+/// The mover of such a message must keep its original, unless a queue elsewhere takes the copy.
+bool is_moved_to_deleted_queues(
+    const Topology& topology, const std::vector<storage::QueueUid>& uids, const Message& message) {
+    return message.provenance() == Provenance::moved &&
+           std::ranges::all_of(uids, [&](auto uid) { return is_deleted(topology, uid); });
+}
+
 }  // namespace
 
 ForwardedPublishes::Published ForwardedPublishes::publish(
     const std::vector<storage::QueueUid>& uids, const MessagePtr& published) {
+    if (is_moved_to_deleted_queues(core_.topology, uids, *published))
+        return {Acceptance::passed_over};
     std::vector<Queue*> queues = std::exchange(queues_, {});
     // A queue that this node does not know yet, or does not lead, counts as rejecting the message.
     bool misses_queue = false;
@@ -52,10 +61,7 @@ ForwardedPublishes::Published ForwardedPublishes::publish(
     }
     const Enqueued enqueued = enqueuer_.enqueue(queues, MessagePtr(published), Origin::publisher);
     dead_letters_.add_rejected(enqueued);
-    Published out{misses_queue ? Acceptance::refused : enqueued.acceptance, enqueued.stored};
-    // A mover must keep its original, unless a queue elsewhere takes the copy.
-    if (queues.empty() && !misses_queue && published->provenance() == Provenance::moved)
-        out.acceptance = Acceptance::passed_over;
+    const Published out{misses_queue ? Acceptance::refused : enqueued.acceptance, enqueued.stored};
     queues.clear();
     queues_ = std::move(queues);
     return out;
@@ -69,6 +75,8 @@ ForwardedPublishes::Published ForwardedPublishes::publish(
         shards_.is_news(item.shard, from, item.mark, core_.commits.messages_added());
     if (!is_news && !writes_table(core_.topology, item)) {
         if (shards_.was_accepted(item.shard, from, item.mark)) return {Acceptance::taken, true};
+        if (is_moved_to_deleted_queues(core_.topology, item.queues, *item.message))
+            return {Acceptance::passed_over, true};
         // The log records only the last rejection, so a full queue may have rejected the original.
         std::vector<Queue*> may_have_rejected;
         for (const storage::QueueUid uid : item.queues) {

@@ -107,8 +107,11 @@ bool RemotePublishes::publish(
     const bool refused = parts.refused || (takers == 0 && !may_be_dead);
     const std::uint64_t seqno = transaction ? 0 : command.publish_seqno;
     RemoteWaitPtr wait = transaction ? *transaction : nullptr;
-    const bool needs_one_taker = (takers > 1 && message->provenance() == Provenance::moved) ||
-                                 (message->hides_bcc() && mark_of(*message).needs_one_taker);
+    // A node of version 0.4.0 answers for a deleted queue as if it had taken the message.
+    const bool is_moved_to_several = takers > 1 && message->provenance() == Provenance::moved &&
+                                     core_.topology.supports(FeatureLevel::v0_5);
+    const bool needs_one_taker =
+        is_moved_to_several || (message->hides_bcc() && mark_of(*message).needs_one_taker);
     if (seqno && !refused && count > 0 && (stored || count > 1 || needs_one_taker)) {
         wait = confirm_when_all(channel, seqno, stored);
         if (needs_one_taker) wait->takers = takers;

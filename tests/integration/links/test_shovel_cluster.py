@@ -148,6 +148,8 @@ class OwnQueues(OperateCase):
 class LeavingSubscribers(OperateCase):
     def test_a_deleted_queue_makes_a_shovel_repeat_nothing_to_the_others(self):
         members = self.cluster(replicate="durable")
+        await_true(lambda: any("all members run this version" in node.log()
+                               for node in members.nodes), members.nodes[0].log)
         connection = connect(members.nodes[0])
         self.addCleanup(hang_up, connection)
         channel = connection.channel()
