@@ -22,6 +22,7 @@
 #include "protocol/base/log_sink.h"
 #include "protocol/base/random.h"
 
+#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -114,6 +115,9 @@ struct CoreContext {
     Milliseconds pending_acks_since{0};
     /// These channels wait for a shard leader (see LeaderWait). Some may be closed by now.
     std::vector<ChannelKey> awaiting_leader;
+    /// These are the latest queues that this node has deleted as empty. Other nodes may still route
+    /// messages to them.
+    std::deque<storage::QueueUid> deleted_as_empty;
     /// This has the monotonic time when placement_for() first found each shard without a leader.
     std::map<cluster::NodeId, Milliseconds> leaderless_since;
     ShardBalancer balancer;

@@ -47,7 +47,7 @@ std::optional<Milliseconds> ClusterChanges::next_deadline() const {
 
 bool ClusterChanges::is_answered(std::uint64_t number) const {
     if (!applied_.empty()) return number < applied_.front().proposal.number;
-    return proposals_.pending().empty() || number < proposals_.pending().front().number;
+    return proposals_.is_applied(number);
 }
 
 void ClusterChanges::await_proposals(SessionState& session) {

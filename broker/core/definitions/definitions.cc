@@ -253,6 +253,10 @@ void Definitions::drop_queue(QueueEntry& entry) {
     if (entry.here) {
         drop_consumers(*entry.here);
         ++core_.stats.queues_deleted;
+        constexpr std::size_t kRememberedDeletions = 4096;
+        if (entry.here->stays_empty) core_.deleted_as_empty.push_back(entry.uid);
+        if (core_.deleted_as_empty.size() > kRememberedDeletions)
+            core_.deleted_as_empty.pop_front();
         waiting = forget(*entry.here);
     }
     if (entry.persistent) forget_parameters(entry.uid);

@@ -1,8 +1,9 @@
 // The fence that keeps a former leader from deleting a replicated queue as empty or unused.
 //
 // Its proposal can be delayed for as long as a partition lasts, while the next leader confirms new
-// messages. So each new leader changes a hidden global parameter of its shard. A conditional
-// deletion carries the value that its node knew, and is skipped if that has changed.
+// messages. So each new leader changes a hidden global parameter of its shard before it serves
+// clients. A conditional deletion carries the value that its node knew, and is skipped if that has
+// changed.
 #pragma once
 
 #include "broker/core/api/admin_request.h"

@@ -23,6 +23,9 @@ public:
     std::uint64_t propose(const ChangeDefinitions& request, Proposal::Action action);
     /// The proposals that are not applied yet. Their numbers ascend without gaps.
     std::deque<Proposal>& pending() { return pending_; }
+    bool is_applied(std::uint64_t number) const {
+        return pending_.empty() || number < pending_.front().number;
+    }
 
 private:
     CoreContext& core_;

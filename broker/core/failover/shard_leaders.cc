@@ -172,16 +172,22 @@ void ShardLeaders::lose(const RemoteNode& peer) {
     apply_leaders();
 }
 
+bool ShardLeaders::fence_earlier_leaders(NodeId shard, cluster::Term term) {
+    if (!core_.topology.supports(FeatureLevel::v0_5)) return true;
+    Fence& fence = fences_[shard];
+    if (fence.term != term) {
+        const ChangeDefinitions takeover = takeover_fence(shard, core_.node.id, term);
+        fence = {term, proposals_.propose(takeover, Proposal::Nothing{})};
+    }
+    return proposals_.is_applied(fence.proposal);
+}
+
 void ShardLeaders::on_shard_gained(NodeId shard, cluster::Term term) {
     ASSERT(shards_.leading_term(shard) == term);
     // This node was stalled, and another one leads by now. The Raft group will report that soon.
     if (leaders_[shard].term > term) return;
     core_.log.log(
         LogLevel::info, "cluster: this node leads the queues of shard {:016x}", shard.value());
-    // At the start of a cluster there is no earlier leader, whose deletions could be on their way.
-    if (leaders_[shard].term != cluster::Term() && core_.topology.shards().at(shard).queues > 0 &&
-        core_.topology.supports(FeatureLevel::v0_5))
-        (void)proposals_.propose(takeover_fence(shard, core_.node.id, term), Proposal::Nothing{});
     leaders_[shard] = {term, core_.node.id};
     // The shard's messages are in the journal, which this node has not needed to index so far.
     core_.output.store.push_back(FollowJournalRequest{});

@@ -37,6 +37,14 @@ bool is_deleted(const Topology& topology, storage::QueueUid uid) {
     return uid < topology.next_queue_uid() && topology.find_entry(uid) == nullptr;
 }
 
+/// A message for a deleted queue counts as deleted with it, which cannot be true of an empty queue.
+bool is_for_queue_deleted_as_empty(
+    const CoreContext& core, const std::vector<storage::QueueUid>& uids) {
+    return uids.size() == 1 && !core.deleted_as_empty.empty() &&
+           is_deleted(core.topology, uids.front()) && core.topology.supports(FeatureLevel::v0_5) &&
+           std::ranges::find(core.deleted_as_empty, uids.front()) != core.deleted_as_empty.end();
+}
+
 /// The mover of such a message must keep its original, unless a queue elsewhere takes the copy.
 bool is_moved_to_deleted_queues(
     const Topology& topology, const std::vector<storage::QueueUid>& uids, const Message& message) {
@@ -48,7 +56,8 @@ bool is_moved_to_deleted_queues(
 
 ForwardedPublishes::Published ForwardedPublishes::publish(
     const std::vector<storage::QueueUid>& uids, const MessagePtr& published) {
-    if (is_moved_to_deleted_queues(core_.topology, uids, *published))
+    if (is_moved_to_deleted_queues(core_.topology, uids, *published) ||
+        is_for_queue_deleted_as_empty(core_, uids))
         return {Acceptance::passed_over};
     std::vector<Queue*> queues = std::exchange(queues_, {});
     // A queue that this node does not know yet, or does not lead, counts as rejecting the message.

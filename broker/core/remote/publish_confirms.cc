@@ -39,7 +39,10 @@ std::optional<AwaitedPublish::Run> take_out(RemoteNode& peer, std::uint64_t numb
 }
 
 /// Counts a part that has passed the message over. Returns true if another part may have taken it.
-bool has_other_taker(RemoteWait& wait) { return wait.takers > 0 && --wait.takers > 0; }
+bool has_other_taker(const Topology& topology, RemoteWait& wait) {
+    // A message needs no taker if they are not counted, unless an earlier version prevents that.
+    return wait.takers > 0 ? --wait.takers > 0 : topology.supports(FeatureLevel::v0_5);
+}
 
 }  // namespace
 
@@ -128,7 +131,7 @@ void PublishConfirms::finish_publish(AwaitedPublish& done, bool lost) {
     if (const auto* const run = std::get_if<AwaitedPublish::Run>(&done.what))
         send(run->channel, run->seqnos, lost || done.is_passed_over);
     else if (const auto* const wait = std::get_if<RemoteWaitPtr>(&done.what))
-        answered(*wait, lost || (done.is_passed_over && !has_other_taker(**wait)));
+        answered(*wait, lost || (done.is_passed_over && !has_other_taker(core_.topology, **wait)));
     else
         mover_.finish_move(std::get<RemoteMove>(done.what));
 }

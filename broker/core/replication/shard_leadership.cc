@@ -94,11 +94,17 @@ void ShardLeadership::update_role() {
         (void)group_.submit_barrier(replica_.now_ms());
         return replica_.handle_output();
     }
+    if (has_predecessor() && !listener_.fence_earlier_leaders(replica_.id(), term)) return;
     if (replica_.seen() != last) return;
     replica_.write_all_committed();
     opening_term_ = term;
     core_.commits.request();
     core_.wait({core_.commits.ticket(), {}, Waiter::ShardOpened{replica_.id(), term}});
+}
+
+bool ShardLeadership::has_predecessor() const {
+    // The log of the first leader has only its first configuration and one barrier.
+    return group_.log().last() > LogIndex{2} && group_.configuration().voters() > 1;
 }
 
 void ShardLeadership::open(cluster::Term term) {
@@ -107,9 +113,7 @@ void ShardLeadership::open(cluster::Term term) {
     ASSERT(!leads_term_);
     leads_term_ = term;
     taken_ = TakenPublishes(replica_.marks());
-    // There was no earlier leader if the log has only its first configuration and one barrier.
-    if (group_.log().last() > LogIndex{2} && group_.configuration().voters() > 1)
-        delivers_from_ = replica_.monotonic_of(group_.leads_alone_from_ms());
+    if (has_predecessor()) delivers_from_ = replica_.monotonic_of(group_.leads_alone_from_ms());
     listener_.on_shard_gained(replica_.id(), term);
     note_lease();
 }

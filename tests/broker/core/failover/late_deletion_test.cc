@@ -55,31 +55,62 @@ TEST_P(LateDeletionTest, TheNextLeaderChecksTheConditionAgain) {
     EXPECT_EQ(rest("work"), numbers(0, 1));
 }
 
-class LateTakeoverTest : public LateDeletionTest {
-protected:
-    LateTakeoverTest() {
-        home.declare_queue(1, "work");
-        hand_over("work", 0, 1);
-        nodes.hold_metadata(0, true);
-        hand_over("work", 1, 0);
-        home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
-        pass(10);
-    }
-};
+TEST_P(LateDeletionTest, TheNextLeaderConfirmsNothingThatAnEarlierDeletionTakes) {
+    home.declare_queue(1, "work");
+    for (const std::size_t node : {0, 1, 2}) nodes.hold_metadata(node, true);
+    home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
+    pass(10);
+    mute_leader();
+    pass(2000);
+    publish_numbers(client, "work", 0, 1);
+    pass(100);
+    EXPECT_EQ(confirms(client).first, 0U);
+    nodes.hold_metadata(0, false);
+    pass(10);
+    for (const std::size_t node : {1, 2}) nodes.hold_metadata(node, false);
+    pass(500);
+    EXPECT_FALSE(exists());
+}
 
-INSTANTIATE_TEST_SUITE_P(Modes, LateTakeoverTest, remote_modes(), name_of_mode);
+TEST_P(LateDeletionTest, ANewLeaderServesAsSoonAsItsTakeoverIsApplied) {
+    nodes.hold_metadata(1, true);
+    hand_over("q", 0, 1);
+    EXPECT_FALSE(entry(1, "q").here);
+    nodes.hold_metadata(1, false);
+    pass(10);
+    EXPECT_TRUE(entry(1, "q").here);
+}
 
-TEST_P(LateTakeoverTest, ItDoesNotOpenTheFence) {
+TEST_P(LateDeletionTest, ALateTakeoverDoesNotOpenTheFence) {
+    home.declare_queue(1, "work");
+    nodes.hold_metadata(1, true);
+    hand_over("work", 0, 1);
+    nodes.node(1).begin(HandOverShard{entry(1, "work").home, cluster::NodeId(1)});
+    pass(1000);
+    nodes.hold_metadata(0, true);
+    home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
+    pass(10);
+    nodes.hold_metadata(1, false);
     publish_at_next_leader();
     ASSERT_TRUE(exists());
     EXPECT_EQ(rest("work"), numbers(0, 1));
 }
 
-TEST_P(LateTakeoverTest, ANodeThatStillLeadsDeletesTheQueue) {
-    nodes.hold_metadata(0, false);
+TEST_P(LateDeletionTest, AQueueThatWasDeletedAsEmptyRejectsWhatWasOnItsWayToItAlone) {
+    home.declare_queue(1, "work");
+    client.declare_queue(1, "other");
+    for (const ByteView queue : {"work", "other"}) bind(client, queue, "amq.fanout");
+    nodes.stall(1, 0);
+    publish_numbers(client, "work", 0, 1);
+    client.publish(1, "amq.fanout", "", "both");
+    pass(10);
+    home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
     pass(100);
-    home.expect<amqp::QueueDeleteOk>();
-    EXPECT_FALSE(exists());
+    ASSERT_FALSE(exists());
+    nodes.unstall_all();
+    pass(100);
+    EXPECT_EQ(client.expect<amqp::BasicNack>().delivery_tag, 1U);
+    EXPECT_EQ(client.expect<amqp::BasicAck>().delivery_tag, 2U);
 }
 
 TEST_P(LateDeletionTest, ADeletionWithoutAConditionStillApplies) {
