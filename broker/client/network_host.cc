@@ -38,6 +38,11 @@ public:
     }
 
     ByteView blocked_reason() const override { return endpoint_.blocked_reason(); }
+    bool is_rabbitmq() const override {
+        // Leveret may call its product RabbitMQ too.
+        const auto platform = endpoint_.server_properties().find("platform");
+        return platform && platform->string().value_or("").starts_with("Erlang");
+    }
 
     Result<void> check(const Outgoing& message) const override {
         if (message.properties.size() + kHeaderFrameBytes <= endpoint_.frame_max()) return {};

@@ -2,6 +2,8 @@
 
 #include "protocol/amqp/properties.h"
 
+#include <utility>
+
 namespace lvt::api {
 
 namespace {
@@ -12,6 +14,10 @@ constexpr std::chrono::seconds kClockSkewMax{60};
 leveret::Timestamp safely_before(Time time) {
     const auto seconds = std::chrono::floor<std::chrono::seconds>(time.wall) - kClockSkewMax;
     return {static_cast<std::uint64_t>(std::max<std::int64_t>(seconds.count(), 0))};
+}
+
+std::size_t hash_of(const broker::Message& message) {
+    return std::hash<ByteView>()(message.head_and_body());
 }
 
 }  // namespace
@@ -29,6 +35,9 @@ leveret::Value StreamCursor::position() const {
 }
 
 bool StreamCursor::accept(std::uint64_t offset) {
+    // Retention has removed the unsettled messages before a consumer's first one.
+    if (std::exchange(is_before_first_, false))
+        unsettled_.erase(unsettled_.begin(), unsettled_.lower_bound(offset));
     if (offset < next_) return unsettled_.contains(offset);
     has_delivered_ = true;
     next_ = offset + 1;
@@ -36,14 +45,15 @@ bool StreamCursor::accept(std::uint64_t offset) {
     return true;
 }
 
-void StreamCursor::on_oldest(std::uint64_t offset, const broker::Message& message) {
-    const Oldest found{offset, std::hash<ByteView>()(message.head_and_body())};
-    // Retention only ever raises the oldest offset.
-    if (oldest_ &&
-        (offset < oldest_->offset || (offset == oldest_->offset && found.hash != oldest_->hash)))
+void StreamCursor::set_landmark(std::uint64_t offset, const broker::Message& message) {
+    landmark_ = {offset, hash_of(message)};
+}
+
+void StreamCursor::check_landmark(std::uint64_t offset, const broker::Message& message) {
+    // A higher offset means that retention has removed the landmark.
+    if (landmark_ && offset <= landmark_->offset &&
+        (offset != landmark_->offset || hash_of(message) != landmark_->hash))
         on_deleted();
-    oldest_ = found;
-    unsettled_.erase(unsettled_.begin(), unsettled_.lower_bound(offset));
 }
 
 void StreamCursor::on_deleted() {
@@ -56,7 +66,7 @@ void StreamCursor::on_deleted() {
     has_delivered_ = false;
     next_ = 0;
     unsettled_.clear();
-    oldest_.reset();
+    landmark_.reset();
 }
 
 std::optional<std::uint64_t> offset_of(const broker::Message& message) {

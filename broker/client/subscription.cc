@@ -116,7 +116,7 @@ void Subscription::begin() {
             }};
     // A stream would start at its end, and skip what has arrived since the interruption.
     if (!started_ && lacks_type()) return find_type([this] { consume(); });
-    if (cursor_ && cursor_->knows_oldest()) return read_oldest([this] { consume(); });
+    if (cursor_ && cursor_->landmark()) return check_stream();
     if (!cursor_ || !started_ || !cursor_->starts_at_end()) return consume();
     amqp::QueueDeclare count;
     count.queue = method_.queue;
@@ -169,16 +169,30 @@ void Subscription::check_node() {
     });
 }
 
-void Subscription::read_oldest(std::function<void()> then) {
+bool Subscription::follows_newest() const { return !engine_.transport().is_rabbitmq(); }
+
+void Subscription::check_stream() {
+    const OnProbed decide = [this](std::uint64_t offset, const broker::Message& message) {
+        if (cursor_) cursor_->check_landmark(offset, message);
+        // Until the consumer has started, only the probe would notice a deletion of the stream.
+        consume();
+    };
+    // A read at the landmark would wait if the stream is shorter, so its end is read first.
+    probe(landmark_end(), [this, decide](std::uint64_t offset, const broker::Message& message) {
+        const std::uint64_t landmark = cursor_ ? cursor_->landmark().value_or(offset) : offset;
+        if (offset <= landmark || !follows_newest()) return decide(offset, message);
+        probe(landmark, decide);
+    });
+}
+
+void Subscription::probe(const leveret::Value& offset, OnProbed then) {
+    close_probe();
     Result<ChannelPtr> channel = engine_.open_channel();
     if (!channel) return on_interrupted(channel.error());
     probe_ = *channel;
-    const auto on_oldest = [feed = feed_, then = std::move(then)](const Incoming& incoming) {
-        const auto self = feed->current_owner();
-        if (!self || !self->cursor_) return;
-        self->cursor_->on_oldest(offset_of(*incoming.message).value_or(0), *incoming.message);
-        // Until the consumer has started, only the probe would notice a deletion of the stream.
-        then ? then() : self->close_probe();
+    const auto on_message = [feed = feed_, then = std::move(then)](const Incoming& incoming) {
+        if (feed->current_owner())
+            then(offset_of(*incoming.message).value_or(0), *incoming.message);
     };
     const auto on_lost = [feed = feed_](const Error& error, bool) {
         if (const auto self = feed->current_owner()) self->on_interrupted(error);
@@ -186,12 +200,12 @@ void Subscription::read_oldest(std::function<void()> then) {
     const auto on_cancel = [feed = feed_] {
         if (feed->channel->is_open()) feed->channel->events.on_cancel();
     };
-    probe_->events = {.on_delivery = on_oldest, .on_cancel = on_cancel, .on_lost = on_lost};
+    probe_->events = {.on_delivery = on_message, .on_cancel = on_cancel, .on_lost = on_lost};
     amqp::BasicConsume method;
     method.queue = method_.queue;
     method.consumer_tag = method_.consumer_tag + "-probe";
     probe_->call(amqp::BasicQos{0, 1, false});
-    probe_->call(at_offset(method, "first"));
+    probe_->call(at_offset(method, offset));
 }
 
 void Subscription::close_probe() {
@@ -207,7 +221,11 @@ void Subscription::on_started() {
     if (const Done started = std::exchange(started_, nullptr)) started({});
     if (!cursor_) return;
     cursor_->on_started();
-    if (!cursor_->knows_oldest() && !cancelled_) read_oldest(nullptr);
+    if (cursor_->landmark() || cancelled_) return;
+    probe(landmark_end(), [this](std::uint64_t offset, const broker::Message& message) {
+        if (cursor_ && !cursor_->landmark()) cursor_->set_landmark(offset, message);
+        close_probe();
+    });
 }
 
 void Subscription::on_delivery(const std::shared_ptr<Feed>& feed, Incoming incoming) {
@@ -243,6 +261,9 @@ void Subscription::pass_on() {
             feed_->settle(*delivery, Verdict::requeue);
             return true;
         });
+        const Received* const last = arrived_.empty() ? nullptr : arrived_.back().get();
+        if (last && last->offset && cursor_->is_newest(*last->offset) && follows_newest())
+            cursor_->set_landmark(*last->offset, *last->message);
     }
     inbox_->push(std::exchange(arrived_, {}));
 }

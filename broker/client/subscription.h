@@ -49,8 +49,15 @@ private:
     void find_type(std::function<void()> then);
     /// Asks for the queue now and then, so that the engine notices a node that is cut off.
     void check_node();
-    /// Reads the oldest message of the stream on another channel, and then calls `then`.
-    void read_oldest(std::function<void()> then);
+    /// Returns true if the landmark is the newest message, which also reveals a restore. RabbitMQ
+    /// does not say which message is its newest, so there the landmark is the oldest.
+    bool follows_newest() const;
+    const char* landmark_end() const { return follows_newest() ? "last" : "first"; }
+    /// Checks that the stream still has the cursor's landmark, and then consumes.
+    void check_stream();
+    using OnProbed = std::function<void(std::uint64_t offset, const broker::Message& message)>;
+    /// Reads one message of the stream on another channel.
+    void probe(const leveret::Value& offset, OnProbed then);
     void close_probe();
     void on_started();
     void on_delivery(const std::shared_ptr<Feed>& feed, Incoming incoming);

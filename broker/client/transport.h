@@ -59,6 +59,7 @@ public:
     virtual bool can_publish() = 0;
     /// Returns the reason of a resource alarm that blocks this connection, or an empty string.
     virtual ByteView blocked_reason() const = 0;
+    virtual bool is_rabbitmq() const { return false; }
     /// Fails if the broker is known to close the channel or the connection for this message.
     virtual Result<void> check(const Outgoing& message) const = 0;
 

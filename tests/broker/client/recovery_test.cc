@@ -33,6 +33,29 @@ TEST(BackgroundConnection, StartsWithoutABrokerAndTellsOfEachChange) {
     EXPECT_EQ(code_of(results.take()), ErrorCode::closed);
 }
 
+/// After the restore, the stream is shorter than the consumer's position, as long, or longer.
+TEST(RestoredStream, GivesItsConsumerTheMessagesThatReuseOffsets) {
+    if (!kMayUseDisk) GTEST_SKIP() << "a backup needs a disk";
+    for (const int added : {1, 3, 5}) {
+        Site site(Place::network);
+        Client client = site.connect();
+        client.declare_queue("log", {.type = "stream"}).value();
+        client.publish({"", "log", "saved"}).value();
+        site.back_up();
+        for (int i = 0; i < 3; ++i) client.publish({"", "log", "undone"}).value();
+        Collector<Delivery> inbox;
+        const Consumer consumer = client.consume("log", {.offset = "first"}, inbox.sink()).value();
+        for (int i = 0; i < 4; ++i) inbox.take().ack();
+        site.disturb([added](Client& writer) {
+            for (int i = 0; i < added; ++i) writer.publish({"", "log", "new"}).value();
+        });
+        Delivery next = inbox.take();
+        for (; next.body() == "saved"; next = inbox.take()) next.ack();
+        EXPECT_EQ(next.body(), "new");
+        EXPECT_EQ(next.offset(), 1u) << added;
+    }
+}
+
 TEST(StreamWithoutAnOffset, RepeatsAFailureAndSkipsNothing) {
     for (const bool has_read : {false, true}) {
         TestBroker mq = TestBroker::start({}).value();

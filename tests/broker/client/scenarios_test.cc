@@ -387,7 +387,7 @@ void follows_a_recreated_stream(Scene& scene) {
         scene.client.consume(scene.other, {.offset = 0}, scene.inbox.sink()).value();
     for (const char* const body : {"a", "b", "c"}) scene.append(scene.client, body);
     scene.skip_to("c").ack();
-    // The second consumer is the client's probe for the oldest message.
+    // The second consumer is the client's probe for the newest message.
     while (scene.client.queue_info(scene.other).value().consumers > 1) continue;
     scene.site.disturb([&](Client& writer) {
         writer.delete_queue(scene.other).value();

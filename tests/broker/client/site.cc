@@ -102,6 +102,12 @@ bool Site::can_disconnect() const {
                                      : !urls_.empty();
 }
 
+void Site::back_up() {
+    const auto directory = files_.directory() / "backup";
+    broker().backup(directory).value();
+    nodes_.front().options.data_dir = directory;
+}
+
 void Site::disturb(const std::function<void(Client&)>& meanwhile) {
     if (place_ == Place::external && can_disconnect()) {
         // NOLINTNEXTLINE(bugprone-command-processor): the test's user has given this command.

@@ -55,6 +55,8 @@ public:
     /// Restarts the broker or the nodes in turn, except one that holds the clients. `meanwhile`
     /// gets a new client. On a single node, it runs before the other clients can reconnect.
     void disturb(const std::function<void(Client&)>& meanwhile = {});
+    /// Backs up a single node. The next disturb() restores that backup.
+    void back_up();
     Broker& broker() { return *nodes_.front().broker; }
 
 private:
