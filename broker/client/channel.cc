@@ -35,6 +35,7 @@ void Channel::on_reply(const amqp::Method& reply) {
     const OnReply done = std::move(calls_.front());
     calls_.pop_front();
     if (std::holds_alternative<amqp::TxCommitOk>(reply) ||
+        std::holds_alternative<amqp::ChannelClose>(reply) ||
         std::holds_alternative<amqp::TxRollbackOk>(reply))
         is_committing_ = false;
     for (; !is_committing_ && !unsent_.empty(); unsent_.pop_front()) unsent_.front()();

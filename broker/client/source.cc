@@ -41,6 +41,9 @@ void Source::commit(const std::shared_ptr<Source>& source, Committed done) {
     channel.call(amqp::TxCommit{}, [source, done = std::move(done)](const auto& reply) {
         const std::optional<Error> returned = std::exchange(source->returned_, std::nullopt);
         if (!reply) return done(reply.error(), false);
+        // A broker in this process reports a publish's error like this, and keeps the channel open.
+        if (const auto* const refusal = std::get_if<amqp::ChannelClose>(&reply.value()))
+            return done(error_of_reply(refusal->reply_code, refusal->reply_text), true);
         if (!std::holds_alternative<amqp::TxRollbackOk>(reply.value()))
             return done(returned ? Result<void>(*returned) : Result<void>(), false);
         // The code `unroutable` would say that everything else is committed.

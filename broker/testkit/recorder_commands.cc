@@ -117,8 +117,9 @@ void Recorder::take(const Place& place, const broker::Perform& command) {
     MethodNames names = names_of(*command.method);
     const std::string_view method = names.method;
     if (method == "tx.select") place.channel.is_transactional = true;
-    if (method == "tx.commit" || method == "tx.rollback")
-        end_transaction(place, method == "tx.commit");
+    if (method == "tx.rollback") end_transaction(place, false);
+    // A commit inside the process may be rolled back, so its reply decides.
+    if (method == "tx.commit" && !place.client.traits.commits_wholly) end_transaction(place, true);
     if (method == "queue.declare") place.channel.last_queue = *names.queue;
     if (method.starts_with("queue.") || method.starts_with("exchange.") || method == "basic.get")
         await(place, {std::move(names)});

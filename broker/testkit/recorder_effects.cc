@@ -100,6 +100,11 @@ void Recorder::give(const Place& place, const broker::ReturnMessage& effect) {
 
 void Recorder::give(const Place& place, const broker::Reply& effect) {
     const MethodNames reply = names_of(*effect.method);
+    const bool is_committed = std::holds_alternative<amqp::TxCommitOk>(*effect.method);
+    if (place.client.traits.commits_wholly &&
+        (is_committed || std::holds_alternative<amqp::TxRollbackOk>(*effect.method) ||
+         std::holds_alternative<amqp::ChannelClose>(*effect.method)))
+        end_transaction(place, is_committed);
     auto done = take_awaited(place.channel, reply.method.substr(0, reply.method.rfind('-')));
     if (!done) return;
     if (reply.queue) {

@@ -51,8 +51,8 @@ struct Transaction {
     bool refused = false;
     /// The answers of shards and other nodes that tx.commit-ok waits for; null outside a cluster.
     RemoteWaitPtr answers;
-    /// With ProtocolTraits::commits_wholly, a publish fails its channel only at the commit. The
-    /// settles tell by then which deliveries are to blame.
+    /// With ProtocolTraits::commits_wholly, a publish fails only its commit. That is rolled back and
+    /// answered with a channel.close that carries the error, but the channel stays open.
     std::unique_ptr<amqp::AmqpError> error;
 };
 

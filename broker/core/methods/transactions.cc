@@ -4,7 +4,6 @@
 #include "broker/core/context/sessions.h"
 #include "broker/core/delivery/deduplication.h"
 #include "broker/core/delivery/enqueuer.h"
-#include "broker/core/delivery/requeue.h"
 #include "broker/core/delivery/successors.h"
 #include "broker/core/message/message_copy.h"
 #include "broker/core/message/reply_to.h"
@@ -74,23 +73,6 @@ storage::QueueUid source_of(ChannelState& channel, ConsumerSlot slot, DeliveryIn
     if (slot != 0 && slot < remote->consumers.size()) return remote->consumers[slot].source;
     const auto got = slot == 0 ? remote->gets.find(index) : remote->gets.end();
     return got == remote->gets.end() ? storage::QueueUid() : got->second.queue;
-}
-
-/// Keeps the end of the channel from counting against the delivery limit of prefetched messages.
-void uncount_other_deliveries(ChannelState& channel) {
-    for (const auto& consumer : channel.consumers) {
-        if (!consumer) continue;
-        UnackedList& held = consumer->unacked;
-        const std::vector<DeliveryRange> others =
-            outside_transaction(channel, consumer->slot, held.next_index());
-        held.for_each([&](const Unacked& one) {
-            const auto has_it = [&](DeliveryRange range) {
-                return range.first <= one.index && one.index < range.end;
-            };
-            if (one.entry.delivery_count > 0 && std::ranges::any_of(others, has_it))
-                --held.find(one.index)->entry.delivery_count;
-        });
-    }
 }
 
 /// Sums up what a transaction adds to one queue.
@@ -245,8 +227,9 @@ void Transactions::commit_publishes_first(ChannelState& channel) {
 void Transactions::commit(ChannelState& channel) {
     Transaction& transaction = channel.transaction;
     if (transaction.error) {
-        uncount_other_deliveries(channel);
-        return sessions_.fail(channel, std::move(*transaction.error));
+        const amqp::AmqpError error = *std::exchange(transaction, {}).error;
+        const auto code = static_cast<std::uint16_t>(error.code);
+        return sessions_.reply(channel, amqp::ChannelClose{code, error.reply_text()});
     }
     if (!transaction.under_way) {
         if (leader_wait_.wait_with_commit(channel)) return;

@@ -75,21 +75,25 @@ TEST(Commits, KeepTheOtherDeliveriesIfAnExchangeIsMissing) {
     }
 }
 
-TEST(Commits, CountARefusedPublishOnlyAgainstTheirOwnJob) {
+TEST(Commits, KeepTheOtherDeliveriesIfAPublishIsRefused) {
     Site site(Place::in_process_with_lanes);
     Collector<Delivery> jobs;
     Client client = site.connect();
     client.declare_exchange("inner", {.internal = true}).value();
-    client.declare_queue("jobs", {.type = "quorum", .arguments = {{"x-delivery-limit", 0}}})
-        .value();
-    const Consumer worker = client.consume("jobs", {.transactional = true}, jobs.sink()).value();
+    client.declare_queue("jobs").value();
+    const Consumer worker =
+        client.consume("jobs", {.transactional = true, .retry_delay = 0ms}, jobs.sink()).value();
     for (const char* const body : {"bad", "good"}) client.publish({"", "jobs", body}).value();
     Transaction bad = client.transaction();
+    bad.publish({"", "jobs", "result"});
     bad.publish({"inner", "key"});
     bad.ack(jobs.take());
-    const Delivery prefetched = jobs.take();
+    Delivery prefetched = jobs.take();
     EXPECT_EQ(code_of(bad.commit()), ErrorCode::access_refused);
-    EXPECT_EQ(jobs.take().body(), "good");
+    Delivery again = jobs.take();
+    EXPECT_EQ(again.body(), "bad");
+    EXPECT_TRUE(move_job(client, std::move(prefetched), {"jobs"}));
+    EXPECT_NE(jobs.take().body(), "result");
 }
 
 TEST(Commits, ApplyWhollyIfAConsumerTakesOnlyAPart) {
