@@ -40,6 +40,7 @@ leveret_library(leveret_core CORE_HEADERS
         core_recovery.cc
         delivery/consumers.cc
         delivery/damage.cc
+        delivery/dead_letter_marks.cc
         delivery/dead_letters.cc
         delivery/deduplication.cc
         delivery/direct_replies.cc

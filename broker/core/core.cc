@@ -286,6 +286,7 @@ TurnOutput& CoreState::end_turn(Time now) {
     }
     core_.client_work.begin_turn();
     if (administration_.is_importing()) administration_.resume();
+    administration_.resume_purges();
     operations_.resume();
     if (core_.clustered()) catch_up_.resume();
     if (may_go_on()) sessions_.resume_yielded();

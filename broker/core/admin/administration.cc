@@ -232,15 +232,30 @@ Queue* Administration::queue_here(AdminId id, ByteView vhost, ByteView name) {
 }
 
 void Administration::administer(AdminId id, PurgeQueue& request) {
+    purge({id, std::move(request), core_.now.monotonic + kLeaderTimeout});
+}
+
+void Administration::purge(Purge purge) {
+    const AdminId id = purge.id;
+    const PurgeQueue& request = purge.request;
     Queue* const queue = queue_here(id, request.vhost, request.queue);
     if (!queue) return;
     if (queue->stream)
         return answer(
             id, {AdminOutcome::invalid, not_for_streams("queue.purge", queue->entry).text, 0});
+    // A purge that ran after its operator has given up would take newer messages.
+    if (purge.deadline <= core_.now.monotonic)
+        return answer(id, {AdminOutcome::invalid, "the queue is still being loaded", 0});
+    if (must_delay_purge(*queue, core_.now.monotonic))
+        return delayed_purges_.push_back(std::move(purge));
     const bool persistent = queue->persistent;
     AdminReply reply{AdminOutcome::done, {}, dispatcher_.purge(*queue)};
     if (persistent) return answer_when_durable(id, std::move(reply));
     answer(id, std::move(reply));
+}
+
+void Administration::resume_purges() {
+    for (Purge& delayed : std::exchange(delayed_purges_, {})) purge(std::move(delayed));
 }
 
 void Administration::administer(AdminId id, RemoveQueue& request) {

@@ -44,8 +44,17 @@ public:
     bool is_importing() const { return !imports_.empty(); }
     /// Continues the imports for as long as the turn's share of client work allows.
     void resume();
+    /// Repeats the purges that had to wait for their queues.
+    void resume_purges();
 
 private:
+    struct Purge {
+        AdminId id;
+        PurgeQueue request;
+        Milliseconds deadline{0};
+    };
+
+    void purge(Purge purge);
     /// Returns true if the import has more to do.
     bool step(Import& import);
     void place_queue(MetadataCommand& command);
@@ -60,6 +69,7 @@ private:
     ClusterChanges& changes_;
     /// Only the first import is in progress.
     std::deque<std::unique_ptr<Import>> imports_;
+    std::vector<Purge> delayed_purges_;
 };
 
 }  // namespace lvt::broker

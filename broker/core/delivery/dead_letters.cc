@@ -1,6 +1,7 @@
 #include "broker/core/delivery/dead_letters.h"
 
 #include "broker/core/context/message_counts.h"
+#include "broker/core/delivery/dead_letter_marks.h"
 #include "broker/core/message/death_headers.h"
 #include "broker/core/message/delay.h"
 #include "broker/core/message/message_copy.h"
@@ -66,11 +67,13 @@ void DeadLetters::dead_letter_or_drop(Queue& queue, PendingDeadLetter death) {
 void DeadLetters::send_or_hold(Queue& queue, PendingDeadLetter death) {
     Arrivals arrivals{death.arrived};
     RemoteMoves moves = dead_letter(queue, *death.entry.message, death.reason, &arrivals);
-    if (moves.empty()) {
-        if (arrivals.misses) return hold(queue, std::move(death));
+    if (moves.empty() && !arrivals.misses) {
         ++core_.stats.deaths_arrived;
         return core_.settle(queue, death.entry.seq, *death.entry.message);
     }
+    const bool is_first_attempt = death.pause == Milliseconds(0);
+    if (is_first_attempt) mark_dead_letter(core_, queue, death);
+    if (moves.empty()) return hold(queue, std::move(death));
     RemoteMove::Original original{queue.uid, death.entry.seq, death.entry.message, moves.size()};
     original.misses = arrivals.misses;
     original.death = std::make_unique<PendingDeadLetter>(std::move(death));
@@ -85,14 +88,14 @@ void DeadLetters::send_elsewhere(
 }
 
 void DeadLetters::hold(Queue& queue, PendingDeadLetter death) {
-    if (!queue.pending_dead_letters)
-        queue.pending_dead_letters = std::make_unique<PendingDeadLetters>(
-            core_.dead_letter_bytes, core_.options.resident_bytes_max);
-    // QueueLimits arms the timer for the retry in the queue's next run.
-    queue.needs_limit_checks = true;
-    if (queue.pending_dead_letters->is_full()) return requeue(queue, std::move(death.entry));
-    queue.pending_dead_letters->hold(std::move(death), core_.elapsed());
-    core_.list_to_run(queue);
+    PendingDeadLetters& pending = pending_dead_letters_of(core_, queue);
+    if (pending.is_full()) return give_up(queue, std::move(death));
+    pending.hold(std::move(death), core_.elapsed());
+}
+
+void DeadLetters::give_up(Queue& queue, PendingDeadLetter death) {
+    unmark_dead_letter(core_, queue, death);
+    requeue(queue, std::move(death.entry));
 }
 
 void DeadLetters::requeue(Queue& queue, QueuedMessage entry) {
@@ -107,11 +110,11 @@ void DeadLetters::try_again(Queue& queue) {
         std::optional<PendingDeadLetter> death =
             queue.pending_dead_letters->take_due(core_.elapsed());
         if (!death) return;
-        // If a policy has ended at-least-once, the message returns, as it would at a restart.
+        // If a policy has ended at-least-once, the message returns to its queue.
         if (queue.entry.settings.keeps_deaths())
             dead_letter_or_drop(queue, std::move(*death));
         else
-            requeue(queue, std::move(death->entry));
+            give_up(queue, std::move(*death));
     }
 }
 

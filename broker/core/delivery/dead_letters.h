@@ -79,6 +79,8 @@ private:
     Route find_targets(
         const Queue& from, Exchange* exchange, const Message& message, const DeathHeaders* deaths,
         const Arrivals* arrivals);
+    /// Makes the dead letter an ordinary message of its queue again.
+    void give_up(Queue& queue, PendingDeadLetter death);
     /// Sends the copies. The replies decide whether the original is settled, held or requeued.
     void send_elsewhere(RemoteMoves moves, const Queue& from, RemoteMove::Original original);
     /// Returns the copies for other nodes. `exempt` accepts the message even when it is full.

@@ -236,6 +236,7 @@ bool Dispatcher::refuses(Queue& queue, const Message& message) {
     if (queue.stays_empty) return true;
     if (queue.listed_to_run && runs_ < kRunsMax) run(queue);
     if (queue.table) return table_refuses(core_, queue, message);
+    if (queue_limits_.overflows_later(queue, message)) return true;
     // A queue that is still scheduled may be about to drop some of its messages.
     // Its benefit of the doubt must not make a drop-head queue drop one for the caller's.
     if ((queue.listed_to_run && queue.refuses_when_full) ||
@@ -259,6 +260,7 @@ std::uint64_t Dispatcher::purge(Queue& queue) {
     paging_.drop_pages(queue);
     queue.loading.reset();
     queue.has_damaged_page = false;
+    if (queue.held) queue.held->pass(queue.order.next_seq());
     // The queue's next run resumes the channels that waited for a dropped page.
     if (!queue.waiting_gets.empty()) note_behind(queue, true);
     if (queue.duplicates) forget_ids(core_, queue);

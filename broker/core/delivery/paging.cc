@@ -1,6 +1,7 @@
 #include "broker/core/delivery/paging.h"
 
 #include "broker/core/delivery/damage.h"
+#include "broker/core/delivery/dead_letter_marks.h"
 
 #include <algorithm>
 
@@ -173,11 +174,16 @@ void Paging::keep_held(Queue& queue, ReservedMessages& held, std::vector<QueuedM
             continue;
         }
         queue.persistents.add(queue.order.deliver_cold(entry));
+        const MessageLease* const lease =
+            &held == queue.held.get() ? queue.record.leases().find(entry.seq) : nullptr;
+        if (lease && LeaseRecord::is_dead_letter(*lease)) {
+            held.forget(entry.seq);
+            resume_dead_letter(core_, queue, std::move(entry), *lease);
+            continue;
+        }
         queue.count_unacked(*entry.message);
         // A lease without a secret is that of a delayed retry.
-        const MessageLease* const lease = queue.record.leases().find(entry.seq);
-        if (&held == queue.held.get() && lease && lease->secret == 0)
-            held.count_retry(entry, core_.retry_bytes);
+        if (lease && lease->secret == 0) held.count_retry(entry, core_.retry_bytes);
         held.add(std::move(entry));
     }
     entries = std::move(others);

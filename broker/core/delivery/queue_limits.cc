@@ -3,6 +3,7 @@
 #include "broker/core/api/tables.h"
 #include "broker/core/context/ignored_deduplication.h"
 #include "broker/core/delivery/deduplication.h"
+#include "broker/core/delivery/leases.h"
 #include "broker/core/delivery/resent_publishes.h"
 #include "broker/core/message/death_headers.h"
 #include "broker/core/message/delay.h"
@@ -71,7 +72,9 @@ bool over_length(const Queue& queue, std::uint64_t messages = 0, std::uint64_t b
 }
 
 /// After a start, the messages that wait for a retry count as ready until they have been read.
-bool awaits_held(const Queue& queue) { return queue.held && queue.held->awaits(); }
+bool awaits_held(const Queue& queue) {
+    return queue.held && queue.held->awaits() && !queue.is_damaged();
+}
 
 /// Considers the first message of each priority.
 std::optional<std::uint64_t> next_expiry(const Queue& queue) {
@@ -108,6 +111,10 @@ Route likely_targets(MessagePool& pool, const Queue& queue, const Message& messa
 }
 
 }  // namespace
+
+bool must_delay_purge(const Queue& queue, Milliseconds now) {
+    return awaits_claims(queue, now) || awaits_held(queue);
+}
 
 bool QueueLimits::awaits_transit(const Queue& queue) const {
     if (outruns_journal(core_, queue)) return true;
@@ -146,6 +153,7 @@ bool QueueLimits::is_blocked_by_expired(Queue& queue) {
 
 bool QueueLimits::owes_dead_letters(const Queue& queue) const {
     if (queue.in_transit > 0) return true;
+    if (queue.entry.settings.keeps_deaths() && awaits_held(queue)) return true;
     // A dead letter without any target must not keep an abandoned queue for ever.
     bool has_target = false;
     if (queue.pending_dead_letters) {
@@ -317,6 +325,15 @@ bool QueueLimits::end_turn(Queue& queue) {
     else  // The first message of a lower priority may expire before a consumer needs it.
         paging_.load_page(queue, queue.order.head().hidden_page());
     return true;
+}
+
+bool QueueLimits::overflows_later(const Queue& queue, const Message& message) const {
+    const std::uint64_t bytes = queue.unacked_body_bytes + message.body().size();
+    if (queue.refuses_when_full || !over_length(queue, queue.unacked + 1, bytes)) return false;
+    std::uint64_t in_progress = 0;
+    for (const Consumer* const consumer : queue.consumers.all())
+        if (!is_sqs_consumer(core_, *consumer)) in_progress += consumer->unacked.count();
+    return queue.unacked > in_progress;
 }
 
 bool QueueLimits::has_room_for(const Queue& queue, const Message& message) const {

@@ -16,6 +16,9 @@ std::optional<std::uint64_t> expiry_of(const Message& message, const Queue& queu
 /// Returns whether a new leader still counts messages that clients hold as ready. Until their
 /// claims are in, the queue must not drop, purge or count its messages. `now` is monotonic.
 bool awaits_claims(const Queue& queue, Milliseconds now);
+/// Returns whether a purge would take messages that only look ready, because the queue awaits
+/// claims or has not read its retries and waiting dead letters since a start.
+bool must_delay_purge(const Queue& queue, Milliseconds now);
 
 class QueueLimits {
 public:
@@ -53,6 +56,9 @@ public:
     bool is_blocked_by_expired(Queue& queue);
     /// Returns false if the message would make the queue exceed a length limit.
     bool has_room_for(const Queue& queue, const Message& message) const;
+    /// Returns true if a drop-head queue has room for the message only until others come back that
+    /// no AMQP consumer works on, such as retries and the messages that the SQS endpoint holds.
+    bool overflows_later(const Queue& queue, const Message& message) const;
     /// Reserves the unacknowledged messages of a consumer that comes from the previous leader.
     /// Returns false if some of them must be read from the store first.
     bool reserve(Queue& queue, const std::vector<ClaimedMessage>& messages);

@@ -3,6 +3,7 @@
 #include "broker/core/context/message_counts.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/delivery/deduplication.h"
+#include "broker/core/delivery/leases.h"
 #include "broker/core/queue/duplicate_filter.h"
 
 #include <algorithm>
@@ -46,12 +47,6 @@ std::uint64_t retry_delay_ms(
     const std::uint64_t max = std::min(settings.retry_max_ms.value_or(min), kCenturyMs);
     const std::uint64_t count = std::max<std::uint64_t>(entry.delivery_count, 1);
     return count > max / min ? max : min * count;
-}
-
-/// The SQS endpoint's consumers keep messages for their visibility timeouts. They are the internal
-/// sessions outside the last lane, which has the forwarded ones.
-bool times_its_own_messages(const CoreContext& core, const SessionState& session) {
-    return session.internal && session.lane + std::size_t{1} < core.output.effects.size();
 }
 
 }  // namespace
@@ -174,7 +169,7 @@ std::optional<Milliseconds> Requeue::requeue_overdue(Queue& queue, Milliseconds 
     std::optional<Milliseconds> next;
     std::vector<QueuedMessage> overdue;
     for (Consumer* const consumer : queue.consumers.all()) {
-        const bool is_leasing = times_its_own_messages(core_, *consumer->channel->session);
+        const bool is_leasing = is_sqs_consumer(core_, *consumer);
         if (is_leasing && !queue.entry.settings.consumer_timeout_ms) continue;
         UnackedList& list = consumer->unacked;
         const bool closes = core_.options.features.timeout_closes_channel && !is_leasing;

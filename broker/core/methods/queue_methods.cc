@@ -67,6 +67,13 @@ bool consumes_from(const SessionState& session, const Queue& queue) {
     });
 }
 
+/// Parks the method until the queue can deliver or has read messages, as a basic.get does.
+template <class M>
+void wait_for_queue(Sessions& sessions, ChannelState& channel, Queue& queue, const M& method) {
+    sessions.park(channel, perform_again(channel, method), ParkReason::queue);
+    queue.waiting_gets.push_back(key_of(channel));
+}
+
 /// Returns true, and parks `method`, while a new leader waits for the consumers of other nodes.
 /// Until then it has too few consumers, and counts the messages that they hold as ready.
 template <class M>
@@ -74,18 +81,16 @@ bool wait_for_consumers(
     Sessions& sessions, ChannelState& channel, const QueueEntry& entry, const M& method,
     Milliseconds now) {
     if (!entry.here || !awaits_claims(*entry.here, now) || sessions.is_draining()) return false;
-    sessions.park(channel, perform_again(channel, method), ParkReason::queue);
-    entry.here->waiting_gets.push_back(key_of(channel));
+    wait_for_queue(sessions, channel, *entry.here, method);
     return true;
 }
 
-/// A lease lapses briefly in each change of leader, so the method waits as a basic.get does.
+/// A lease lapses briefly in each change of leader, so the method waits for it.
 Done wait_for_lease(
     Sessions& sessions, Dispatcher& dispatcher, ChannelState& channel, Queue& queue,
     const amqp::QueueDelete& method) {
     if (sessions.is_draining() || !dispatcher.is_held_back(queue)) return no_majority_error();
-    sessions.park(channel, perform_again(channel, method), ParkReason::queue);
-    queue.waiting_gets.push_back(key_of(channel));
+    wait_for_queue(sessions, channel, queue, method);
     return {};
 }
 
@@ -350,8 +355,13 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueuePurge& method) {
         LVT_TRY(check_right(core_.topology, *channel.session, Right::configure, "queue", name));
     if ((*found)->is_stream) return not_for_streams("queue.purge", **found);
     if (!(*found)->here) return remote_.purge(channel, **found, method.no_wait);
-    if (wait_for_consumers(sessions_, channel, **found, method, core_.now.monotonic)) return {};
     Queue& queue = *(*found)->here;
+    if (must_delay_purge(queue, core_.now.monotonic)) {
+        if (!sessions_.is_draining())
+            return wait_for_queue(sessions_, channel, queue, method), Done();
+        // The client has left without a reply, so the purge need not happen.
+        if (!method.no_wait) return {};
+    }
     const auto count = static_cast<std::uint32_t>(dispatcher_.purge(queue));
     if (queue.persistent) channel.last_ticket = core_.commits.ticket();
     if (method.no_wait) return {};

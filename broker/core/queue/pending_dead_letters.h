@@ -1,6 +1,6 @@
 // PendingDeadLetters holds the at-least-once dead letters that have not reached all their targets,
-// and schedules their retries. On disk they are still in their queue, so a restart or a failover
-// puts them back into their places.
+// and schedules their retries. On disk they are still in their queue, with a mark that keeps them
+// waiting through a restart or a failover (see delivery/dead_letter_marks.h).
 #pragma once
 
 #include "broker/core/api/message_stats.h"

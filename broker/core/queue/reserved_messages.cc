@@ -4,13 +4,17 @@ namespace lvt::broker {
 
 using storage::Seq;
 
+/// A dead letter that has not been read within a day counts as an ordinary message.
+constexpr std::uint64_t kDeadLetterReadMs = 86'400'000;
+
 std::unique_ptr<ReservedMessages> ReservedMessages::find(
     const QueueRecord& record, std::uint64_t system_ms, std::uint64_t now_ms) {
     std::unique_ptr<ReservedMessages> out;
     for (const auto& [seq, lease] : record.leases().all()) {
-        if (lease.until_ms <= system_ms) continue;
+        const bool is_dead = LeaseRecord::is_dead_letter(lease);
+        if (lease.until_ms <= system_ms && !is_dead) continue;
         if (!out) out = std::make_unique<ReservedMessages>();
-        out->await(seq, now_ms + (lease.until_ms - system_ms));
+        out->await(seq, now_ms + (is_dead ? kDeadLetterReadMs : lease.until_ms - system_ms));
     }
     return out;
 }

@@ -18,9 +18,9 @@ namespace lvt::broker {
 
 class ReservedMessages {
 public:
-    /// Returns the leases that have not ended at `system_ms` on the system clock, or null. Their
-    /// ends are converted to the MessageClock, which shows `now_ms`. Requires that the queue has
-    /// just been restored, so that all live messages are in the store.
+    /// Returns the waiting dead letters and the leases that have not ended at `system_ms` on the
+    /// system clock, or null. The ends are converted to the MessageClock, which shows `now_ms`.
+    /// Requires that the queue has just been restored, so that all live messages are in the store.
     static std::unique_ptr<ReservedMessages> find(
         const QueueRecord& record, std::uint64_t system_ms, std::uint64_t now_ms);
 

@@ -5,6 +5,9 @@
 //
 //   seq | 1 << 62   the secret of its receipt handle, u64
 //   seq | 1 << 63   its end, wall clock in ms, u64
+//
+// An end from 1 to 4 marks a dead letter that waits for its target, and gives its reason. Earlier
+// versions see a lease that has ended.
 #pragma once
 
 #include "broker/core/message/message_lease.h"
@@ -25,6 +28,11 @@ public:
     static bool is_part(storage::Seq seq) { return seq >= kSecretBit; }
     static std::array<Counts, 2> parts_of(storage::Seq seq, const MessageLease& lease) {
         return {part(seq | kSecretBit, lease.secret), part(seq | kEndBit, lease.until_ms)};
+    }
+
+    static constexpr std::uint64_t kDeadLetterMarks = 4;
+    static bool is_dead_letter(const MessageLease& lease) {
+        return lease.until_ms >= 1 && lease.until_ms <= kDeadLetterMarks;
     }
 
     /// Requires is_part().

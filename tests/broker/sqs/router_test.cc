@@ -171,6 +171,32 @@ TEST_F(RouterTest, ARedriveFillsItsDestinationExactlyThroughAFailover) {
     EXPECT_EQ(cluster_.counts(1, "dead"), "2 0 0");
 }
 
+TEST_F(RouterTest, ARedriveCountsWhatItsDestinationHasInFlightOrPrepared) {
+    cluster_.nodes().node(0).begin(broker::ChangeDefinitions{
+        {broker::RaiseFeatureLevel{broker::kFeatureLevel},
+         broker::PutPolicy{
+             "/", "p", false, "^q", "all", 0, amqp::Table().add_long("max-length", 3)}},
+        {}});
+    const std::string arn = "arn:aws:sqs:us-east-1:000000000000:";
+    for (const std::string ending : {"", ".fifo"}) {
+        const std::string queue = "q" + ending;
+        const std::string dead = "dead" + ending;
+        cluster_.create(dead);
+        const json::object redrive{{"deadLetterTargetArn", arn + dead}, {"maxReceiveCount", 1}};
+        cluster_.create("work" + ending, {{"RedrivePolicy", json::serialize(redrive)}});
+        send(1, queue.c_str(), "first");
+        ASSERT_EQ(bodies(receive(1, queue.c_str())), "first");
+        for (const char* const body : {"a", "b", "c", "d", "e"}) send(1, dead.c_str(), body);
+        cluster_.call(
+            1,
+            "StartMessageMoveTask",
+            {{"SourceArn", arn + dead}, {"DestinationArn", arn + queue}});
+        cluster_.advance(3s);
+        EXPECT_EQ(cluster_.counts(1, queue), "2 1 0") << queue;
+        EXPECT_EQ(cluster_.counts(1, dead), "3 0 0") << queue;
+    }
+}
+
 TEST_F(RouterTest, ARedriveKeepsAMessageWhoseDestinationHasJustBeenDeleted) {
     constexpr const char* dead = "arn:aws:sqs:us-east-1:000000000000:dead";
     broker::SimCluster& nodes = cluster_.nodes();

@@ -276,6 +276,55 @@ TEST_P(KeptDeadLetters, AreThereAfterARestart) {
     EXPECT_EQ(drain(next, "late"), Bodies{"m"});
 }
 
+TEST_P(KeptDeadLetters, StayRejectedThroughARestartAndKeepTheirQueue) {
+    declare(c, "jobs", arguments().add_int("x-expires", 1000));
+    c.publish(1, "", "jobs", "m");
+    ASSERT_TRUE(c.get(1, "jobs", false));
+    c.send(1, amqp::BasicReject{1, false});
+    broker.run();
+    declare(c, "late");
+    bind("late");
+    broker.restart();
+    broker.advance(2 * kUntilTheNextTry);
+    EXPECT_EQ(drain(client(), "late"), Bodies{"m"});
+    EXPECT_FALSE(broker.core().topology().find_vhost("/")->find_queue("jobs"));
+}
+
+TEST_P(KeptDeadLetters, AreNeitherDeliveredNorPurgedAfterARestart) {
+    declare(c, "jobs", arguments());
+    c.publish(1, "", "jobs", "m");
+    ASSERT_TRUE(c.get(1, "jobs", false));
+    c.send(1, amqp::BasicReject{1, false});
+    broker.run();
+    broker.restart();
+    SimClient& next = client();
+    EXPECT_FALSE(next.get(1, "jobs"));
+    next.call<amqp::QueuePurgeOk>(1, amqp::QueuePurge{.queue = "jobs"});
+    declare(next, "late");
+    next.call<amqp::QueueBindOk>(1, amqp::QueueBind{0, "late", "dlx", "", false, {}});
+    broker.advance(4 * kUntilTheNextTry);
+    EXPECT_EQ(drain(next, "late"), Bodies{"m"});
+}
+
+TEST_P(KeptDeadLetters, StayExpiredThroughARestartBehindAJobThatIsRequeued) {
+    declare(c, "jobs", arguments());
+    c.publish(1, "", "jobs", "held");
+    ASSERT_TRUE(c.get(1, "jobs", false));
+    amqp::PropertiesBuilder expiring;
+    c.publish_with(
+        1, "", "jobs", expiring.set_text(amqp::property::kExpiration, "10").build(), "m");
+    broker.run();
+    broker.advance(Milliseconds(100));
+    broker.restart();
+    SimClient& next = client();
+    EXPECT_EQ(
+        next.call<amqp::QueuePurgeOk>(1, amqp::QueuePurge{.queue = "jobs"}).message_count, 1U);
+    declare(next, "late");
+    next.call<amqp::QueueBindOk>(1, amqp::QueueBind{0, "late", "dlx", "", false, {}});
+    broker.advance(4 * kUntilTheNextTry);
+    EXPECT_EQ(drain(next, "late"), Bodies{"m"});
+}
+
 TEST_P(KeptDeadLetters, ComeOnceToEachTarget) {
     declare(
         c,

@@ -102,6 +102,26 @@ TEST(DelayedRetry, TheDelaySurvivesACrash) {
     EXPECT_TRUE(after.get(1, "q"));
 }
 
+TEST(DelayedRetry, APurgeAtTheStartWaitsUntilTheRetriesAreRead) {
+    SimOptions options;
+    SimBroker* restarted = nullptr;
+    options.on_recovered = [&](const Core&, storage::Lsn) {
+        AdminRequest purge = PurgeQueue{"/", "q"};
+        if (restarted) restarted->core().administer(AdminId(1), purge, restarted->clock().now());
+    };
+    SimBroker broker(options);
+    SimClient& before = retrying_client(broker, retrying_queue("all"));
+    for (const char* const body : {"retried", "ready"}) before.publish(1, "", "q", body);
+    ASSERT_TRUE(get_and_requeue(before, false));
+    broker.advance(Milliseconds(500));
+    restarted = &broker;
+    broker.crash();
+    SimClient& after = retrying_client(broker, retrying_queue("all"));
+    broker.advance(Milliseconds(510));
+    after.consume(1, "q");
+    EXPECT_EQ(after.take_bodies(), std::vector<Bytes>{"retried"});
+}
+
 TEST(DelayedRetry, DeliveriesPauseWhileTooMuchWaits) {
     SimOptions options;
     options.core.unacked_bytes_max = 100'000;
