@@ -70,6 +70,8 @@ Done charge_consumer(
 }  // namespace
 
 Done BasicMethods::run(ChannelState& channel, const amqp::ChannelFlow& method) {
+    if (!method.active && sessions_.is_forwarded(*channel.session))
+        return stop_auto_acks(channel), Done();
     if (!method.active) return AmqpError{ReplyCode::not_implemented, "active=false"};
     sessions_.reply(channel, amqp::ChannelFlowOk{true});
     return {};
@@ -439,6 +441,12 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
     }
     deliver_to_get(channel, queue, method.no_ack);
     return {};
+}
+
+void BasicMethods::stop_auto_acks(ChannelState& channel) {
+    for (const auto& consumer : channel.consumers)
+        if (consumer && consumer->no_ack) consumer->channel_credit = &no_credit_;
+    if (channel.remote) remote_.stop_auto_acks(channel);
 }
 
 void BasicMethods::resume_gets(Queue& queue) {

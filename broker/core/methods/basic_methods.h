@@ -68,6 +68,9 @@ public:
     void queue_lost_consumer(Queue& queue);
     /// Retries each basic.get that waits for the queue.
     void resume_gets(Queue& queue);
+    /// Stops the deliveries that need no acknowledgement, at all nodes. A client discards what
+    /// arrives after its channel.close, and such a delivery is not requeued.
+    void stop_auto_acks(ChannelState& channel);
 
 private:
     Done consume_table(ChannelState& channel, Consume& command);
@@ -94,6 +97,8 @@ private:
     QueueMethods& queue_methods_;
     Streams& streams_;
     ForwardedSessions& forwarded_;
+    /// This credit never becomes available.
+    Credit no_credit_{1, 1, {}};
 };
 
 }  // namespace lvt::broker

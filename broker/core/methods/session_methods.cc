@@ -111,7 +111,7 @@ void SessionMethods::perform(LaneIndex lane, CloseChannel& command) {
         core_.effects(lane).push_back(ChannelClosed{command.session, command.channel});
         return;
     }
-    if (sessions_.deferred(*channel, command)) return stop_auto_acks(*channel);
+    if (sessions_.deferred(*channel, command)) return basic_.stop_auto_acks(*channel);
     // A link that closes this channel gives its messages back, and they count as never delivered.
     if (channel->session->mechanism == kDirectMechanism && channel->id.value() == kLinkChannel)
         for (SlotProgress& slot : command.progress) slot.encoded = 0;
@@ -127,11 +127,6 @@ void SessionMethods::perform(LaneIndex lane, CloseChannel& command) {
     // The channel stays registered until the commit, for the confirms that precede close-ok.
     core_.commits.request();
     core_.wait({ticket, key_of(*channel), Waiter::ChannelDone{}});
-}
-
-void SessionMethods::stop_auto_acks(ChannelState& channel) {
-    for (const auto& consumer : channel.consumers)
-        if (consumer && consumer->no_ack) consumer->channel_credit = &no_credit_;
 }
 
 void SessionMethods::perform(LaneIndex lane, CloseSession& command) {

@@ -43,9 +43,6 @@ public:
     void tear_down(ChannelState& channel, const std::vector<SlotProgress>& progress);
 
 private:
-    /// A client discards what arrives after its channel.close, and such a delivery is not requeued.
-    /// Consumers at other nodes go on, since a cancel could auto-delete what waiting commands need.
-    void stop_auto_acks(ChannelState& channel);
     void finish_session(SessionState& session, Ticket ticket);
 
     CoreContext& core_;
@@ -59,8 +56,6 @@ private:
     ClusterChanges& changes_;
     Transactions& transactions_;
     BasicMethods& basic_;
-    /// This credit never becomes available.
-    Credit no_credit_{1, 1, {}};
 };
 
 }  // namespace lvt::broker

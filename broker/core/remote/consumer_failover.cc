@@ -15,6 +15,13 @@ namespace {
 /// A new leader causes a try at once. The timer covers deleted queues and failed tries.
 constexpr Milliseconds kMoveRetry{250};
 
+/// Returns true if the client has left or closed the channel, but that close has to wait.
+bool discards_deliveries(const ChannelState& channel) {
+    return channel.session->is_client_gone ||
+           (!channel.deferred.empty() &&
+            std::holds_alternative<CloseChannel>(channel.deferred.back()));
+}
+
 }  // namespace
 
 void ConsumerFailover::add(const ChannelKey& channel, ConsumerSlot slot) {
@@ -48,7 +55,7 @@ bool ConsumerFailover::move(const Moving& one) {
     // The client has cancelled the consumer or has disconnected.
     if (!consumer || consumer->peer || !consumer->again) return true;
     const QueueEntry* const queue = core_.topology.find_entry(consumer->queue);
-    if (queue && !(consumer->no_ack && channel->session->is_client_gone))
+    if (queue && !(consumer->no_ack && discards_deliveries(*channel)))
         return consume_again(*channel, *queue, one.slot);
     consumer->cancel();
     core_.effects(one.channel.lane)

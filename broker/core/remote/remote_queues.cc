@@ -244,6 +244,18 @@ void RemoteQueues::cancel_auto_acks(SessionState& session) {
     }
 }
 
+void RemoteQueues::stop_auto_acks(ChannelState& channel) {
+    // A node of version 0.4.0 would fail the channel.
+    if (!core_.topology.supports(FeatureLevel::v0_5)) return;
+    for (const RemoteChannel::Place& place : channel.remote->places) {
+        const auto is_there = [&](const RemoteConsumer& one) {
+            return one.no_ack && one.peer == place.peer;
+        };
+        if (std::ranges::any_of(channel.remote->consumers, is_there))
+            send_method(place, amqp::ChannelFlow{false});
+    }
+}
+
 void RemoteQueues::consumes_here(ChannelState& channel, ConsumerSlot slot) {
     if (RemoteConsumer* const consumer = channel.remote->consumer(slot)) *consumer = {};
 }

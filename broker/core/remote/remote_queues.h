@@ -36,6 +36,8 @@ public:
     Done consume(ChannelState& channel, const QueueEntry& queue, const Consume& command);
     /// Cancels the consumers at other nodes whose deliveries need no acknowledgement.
     static void cancel_auto_acks(SessionState& session);
+    /// Stops their deliveries for good. Unlike a cancel, that deletes no auto-delete queue.
+    void stop_auto_acks(ChannelState& channel);
     /// See LeaderWait::return_to_origin().
     bool return_to_origin(const ChannelState& channel);
     bool can_repeat_declaration(const SessionState& session) const;

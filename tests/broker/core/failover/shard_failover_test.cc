@@ -363,6 +363,43 @@ TEST_P(FailoverTest, ACloseBehindABlockedPublishEndsAutomaticAcks) {
     EXPECT_EQ(rest().size() + deliveries(home).size(), 3U);
 }
 
+TEST_P(FailoverTest, AWaitingCloseStopsAutomaticAcksAtAnotherNode) {
+    nodes.node(0).begin(ChangeDefinitions{{RaiseFeatureLevel{kFeatureLevel}}, {}});
+    client.consume(1, "q", true);
+    pass(100);
+    ASSERT_EQ(deliveries(client).size(), 3U);
+    nodes.hold_metadata(1, true);
+    client.send(1, amqp::QueueDeclare{.queue = "other", .no_wait = true});
+    client.send(1, amqp::ChannelClose{});
+    pass(100);
+    publish_numbers(home, "q", 3, 2);
+    pass(100);
+    hand_over("q", 0, 2);
+    nodes.hold_metadata(1, false);
+    pass(100);
+    EXPECT_EQ(rest(), numbers(3, 2));
+}
+
+TEST_P(FailoverTest, ARejectedMessageWaitsForItsTargetThroughAFailover) {
+    amqp::Table arguments;
+    arguments.add_string("x-queue-type", "quorum")
+        .add_string("x-dead-letter-strategy", "at-least-once")
+        .add_string("x-overflow", "reject-publish")
+        .add_string("x-dead-letter-exchange", "")
+        .add_string("x-dead-letter-routing-key", "dead");
+    declare(home, "work", arguments);
+    publish_numbers(home, "work", 0, 2);
+    pass(100);
+    ASSERT_TRUE(client.get(1, "work", false));
+    client.send(1, amqp::BasicReject{1, false});
+    pass(500);
+    kill_leader();
+    EXPECT_EQ(rest("work"), numbers(1, 1));
+    client.declare_queue(1, "dead");
+    pass(20'000);
+    EXPECT_EQ(rest("dead"), numbers(0, 1));
+}
+
 TEST_P(FailoverTest, AConsumerOutlastsALongLossOfTheMajority) {
     client.consume(1, "q");
     ASSERT_EQ(deliveries(client).size(), 3u);
