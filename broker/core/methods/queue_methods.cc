@@ -359,8 +359,9 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueuePurge& method) {
     if (must_delay_purge(queue, core_.now.monotonic)) {
         if (!sessions_.is_draining())
             return wait_for_queue(sessions_, channel, queue, method), Done();
-        // The client has left without a reply, so the purge need not happen.
-        if (!method.no_wait) return {};
+        // A connection that ends cannot wait, and must not take the messages that only look ready.
+        sessions_.deny_close(key_of(channel), "a queue may not have been purged");
+        return {};
     }
     const auto count = static_cast<std::uint32_t>(dispatcher_.purge(queue));
     if (queue.persistent) channel.last_ticket = core_.commits.ticket();

@@ -400,6 +400,23 @@ TEST_P(FailoverTest, ARejectedMessageWaitsForItsTargetThroughAFailover) {
     EXPECT_EQ(rest("dead"), numbers(0, 1));
 }
 
+TEST_P(FailoverTest, APurgeThatCannotWaitForANewLeadersClaimsRemovesNothing) {
+    SimClient& holder = nodes.client(2);
+    holder.consume(1, "q");
+    pass(100);
+    nodes.stall(2, 1);
+    nodes.node(0).begin(HandOverShard{entry(0, "q").home, cluster::NodeId(2)});
+    for (int step = 0; step < 100 && !entry(1, "q").here; ++step) pass(10);
+    ASSERT_TRUE(entry(1, "q").shard->attaching);
+    client.send(1, amqp::QueuePurge{.queue = "q", .no_wait = true});
+    client.send(0, amqp::ConnectionClose{});
+    pass(10);
+    nodes.unstall_all();
+    holder.drop();
+    pass(1000);
+    EXPECT_EQ(rest(), numbers(0, 3));
+}
+
 TEST_P(FailoverTest, AConsumerOutlastsALongLossOfTheMajority) {
     client.consume(1, "q");
     ASSERT_EQ(deliveries(client).size(), 3u);
