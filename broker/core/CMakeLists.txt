@@ -145,6 +145,7 @@ leveret_library(leveret_core CORE_HEADERS
         definitions/definition_check.cc
         definitions/definition_events.cc
         definitions/definitions.cc
+        definitions/definitions_parameters.cc
         definitions/import_check.cc
         definitions/long_names.cc
         definitions/lost_queues.cc

@@ -11,7 +11,7 @@ constexpr int kTakenAtOnce = 8192;
 
 }  // namespace
 
-bool is_sqs_consumer(const CoreContext& core, const Consumer& consumer) {
+bool times_its_own_messages(const CoreContext& core, const Consumer& consumer) {
     // The only other internal sessions are the forwarded ones, which are in the last lane.
     const SessionState& session = *consumer.channel->session;
     return session.internal && session.lane + std::size_t{1} < core.output.effects.size();

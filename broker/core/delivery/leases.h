@@ -9,7 +9,7 @@
 namespace lvt::broker {
 
 /// Returns true for a consumer of the SQS endpoint, which times its messages itself.
-bool is_sqs_consumer(const CoreContext& core, const Consumer& consumer);
+bool times_its_own_messages(const CoreContext& core, const Consumer& consumer);
 
 void lease(CoreContext& core, ChannelState& channel, const ChannelKey& key, const Lease& command);
 /// Delivers leased messages to the SQS endpoint. `queue` is null if it is on another node. Requires

@@ -332,7 +332,7 @@ bool QueueLimits::overflows_later(const Queue& queue, const Message& message) co
     if (queue.refuses_when_full || !over_length(queue, queue.unacked + 1, bytes)) return false;
     std::uint64_t in_progress = 0;
     for (const Consumer* const consumer : queue.consumers.all())
-        if (!is_sqs_consumer(core_, *consumer)) in_progress += consumer->unacked.count();
+        if (!times_its_own_messages(core_, *consumer)) in_progress += consumer->unacked.count();
     return queue.unacked > in_progress;
 }
 

@@ -169,7 +169,7 @@ std::optional<Milliseconds> Requeue::requeue_overdue(Queue& queue, Milliseconds 
     std::optional<Milliseconds> next;
     std::vector<QueuedMessage> overdue;
     for (Consumer* const consumer : queue.consumers.all()) {
-        const bool is_leasing = is_sqs_consumer(core_, *consumer);
+        const bool is_leasing = times_its_own_messages(core_, *consumer);
         if (is_leasing && !queue.entry.settings.consumer_timeout_ms) continue;
         UnackedList& list = consumer->unacked;
         const bool closes = core_.options.features.timeout_closes_channel && !is_leasing;

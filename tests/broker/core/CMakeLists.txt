@@ -58,6 +58,7 @@ leveret_test(core_cluster_test
         failover/node_loss_test.cc
         failover/shard_failover_test.cc
         failover/transaction_failover_test.cc
+        failover/waiting_close_test.cc
         methods/large_transaction_test.cc
         methods/logins_test.cc
         methods/mqtt_sessions_test.cc
