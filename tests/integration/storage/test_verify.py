@@ -25,6 +25,11 @@ def contents(directory):
     return {path: path.read_bytes() for path in directory.rglob("*") if path.is_file()}
 
 
+def offset_of_message(data):
+    offsets = (data.find(body_of(number)[100:132]) for number in range(100))
+    return next((offset for offset in offsets if offset > 0), None)
+
+
 @needs_own_broker
 class OneNode(BrokerCase):
     durable = True
@@ -45,8 +50,11 @@ class OneNode(BrokerCase):
         self.assertIn("The backup is intact.", verify(backup, scratch).stdout)
         self.assertTrue(before == contents(backup))
 
-        for file in (path for path, data in before.items() if len(data) > 500_000):
-            for harm in (lambda path: flip_bit(path, 100_000), lambda path: path.unlink()):
+        # A journal whose messages have all moved to the tables has only unused space.
+        places = {path: offset_of_message(data) for path, data in before.items()}
+        self.assertTrue(any(places.values()))
+        for file in filter(places.get, places):
+            for harm in (lambda path: flip_bit(path, places[file]), lambda path: path.unlink()):
                 copy = shutil.copytree(backup, self.directory / "copy")
                 harm(copy / file.relative_to(backup))
                 done = verify(copy, scratch)
