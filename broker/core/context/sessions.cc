@@ -253,6 +253,11 @@ void Sessions::park(ChannelState& channel, LaneCommand command, ParkReason reaso
     listener_.on_yield(*channel.session, true);
 }
 
+void Sessions::wait_for_queue(ChannelState& channel, Queue& queue, LaneCommand command) {
+    park(channel, std::move(command), ParkReason::queue);
+    queue.waiting_gets.push_back(key_of(channel));
+}
+
 void Sessions::await_turn(SessionState& session) {
     if (!std::exchange(session.waits_for_turn, true))
         yielded_.push_back({session.lane, session.id, {}, 0});

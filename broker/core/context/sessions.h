@@ -137,6 +137,8 @@ public:
     void drain_deferred(SessionState& session, ChannelId id);
     /// Pauses the channel. resume() runs the command again, ahead of the deferred ones.
     void park(ChannelState& channel, LaneCommand command, ParkReason reason);
+    /// Parks the command until the queue can deliver, or has read messages from the store.
+    void wait_for_queue(ChannelState& channel, Queue& queue, LaneCommand command);
     /// Parks the command for a later turn. Returns false, and leaves it alone, while draining.
     template <class Command>
     bool yield(ChannelState& channel, Command& command) {

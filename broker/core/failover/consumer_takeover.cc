@@ -19,11 +19,7 @@ void ConsumerTakeover::attach(ChannelState& channel, Attach& command) {
     if (queue->stream) return Streams::restore_unacked(*consumer, *command.claims, core_.elapsed());
     const bool all_read = queue_limits_.reserve(*queue, command.claims->messages);
     const bool waits = core_.now.monotonic < queue->claims_until && !sessions_.is_draining();
-    if (!all_read && waits) {
-        // The command runs again when the messages are in memory.
-        queue->waiting_gets.push_back(key_of(channel));
-        return sessions_.park(channel, std::move(command), ParkReason::queue);
-    }
+    if (!all_read && waits) return sessions_.wait_for_queue(channel, *queue, std::move(command));
     restore_unacked(channel, *consumer, *command.claims);
     settle_again(channel, command);
     release(*queue, command.claims->messages);

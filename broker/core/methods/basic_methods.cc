@@ -373,9 +373,7 @@ void BasicMethods::perform(ChannelState& channel, TakeHeld& command) {
     Queue* const queue = entry ? entry->here.get() : nullptr;
     if (!queue || !queue->held || !queue->held->awaits())
         return take_held(core_, channel, queue, command);
-    // The command runs again when the messages are in memory.
-    sessions_.park(channel, std::move(command), ParkReason::queue);
-    queue->waiting_gets.push_back(key_of(channel));
+    sessions_.wait_for_queue(channel, *queue, std::move(command));
     paging_.request_page_in(*queue, true);
 }
 
@@ -426,17 +424,16 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
     const bool held_back = dispatcher_.is_held_back(queue);
     const bool closed = !held_back && (!dispatcher_.may_deliver(queue) ||
                                        (queue.order.has_first() && !queue.is_first_committed()));
-    if (held_back || closed || queue.behind || !queue.order.has_first()) {
-        // The method runs again when the queue is ready for it.
+    if (closed) {
         sessions_.park(channel, perform_again(channel, method), ParkReason::queue);
-        if (closed) {
-            dispatcher_.open(queue);
-            core_.wait({core_.commits.ticket(), key_of(channel), Waiter::HeldReply{nullptr}});
-            core_.commits.request();
-        } else {
-            queue.waiting_gets.push_back(key_of(channel));
-            if (!held_back) paging_.read_ahead(queue);
-        }
+        dispatcher_.open(queue);
+        core_.wait({core_.commits.ticket(), key_of(channel), Waiter::HeldReply{nullptr}});
+        core_.commits.request();
+        return {};
+    }
+    if (held_back || queue.behind || !queue.order.has_first()) {
+        sessions_.wait_for_queue(channel, queue, perform_again(channel, method));
+        if (!held_back) paging_.read_ahead(queue);
         return {};
     }
     deliver_to_get(channel, queue, method.no_ack);

@@ -40,8 +40,7 @@ void MessagePicker::perform(ChannelState& channel, Pick& command) {
         reads_.erase(search.queue);
         search.at_end = true;
     } else if (!step(channel, *queue, command)) {
-        queue->waiting_gets.push_back(key_of(channel));
-        return sessions_.park(channel, std::move(command), ParkReason::queue);
+        return sessions_.wait_for_queue(channel, *queue, std::move(command));
     }
     core_.effects(channel.session->lane)
         .push_back(
