@@ -18,9 +18,10 @@ void CommitBuilder::settle_page(Queue& queue, const QueuePage& page, Millisecond
 void CommitBuilder::settle_cold(Queue& queue, Milliseconds deadline) {
     const ColdRange& cold = queue.order.cold();
     if (!cold.active()) return;
-    // A message that is on its way to another queue is not ready, and may come back.
+    // A message that waits for another queue, or is on its way there, is not ready.
+    const bool may_have_gaps = queue.has_waiting_messages();
     Seq from = cold.from;
-    for (Seq seq = from; queue.in_transit > 0 && seq < cold.to; ++seq) {
+    for (Seq seq = from; may_have_gaps && seq < cold.to; ++seq) {
         if (!queue.order.is_taken_ahead(seq)) continue;
         if (from < seq) queue.changes.settle_run({from, seq - from});
         from = seq + 1;

@@ -56,6 +56,13 @@ std::uint64_t kept_bytes(Queue& queue, std::uint64_t head_bytes, AlarmState alar
     return alarm.memory ? 1 : head_bytes;
 }
 
+/// Returns the mark of a waiting dead letter that has not been read yet, or null.
+const MessageLease* awaited_mark(const Queue& queue, storage::Seq seq) {
+    const bool is_awaited = queue.held && queue.held->awaits(seq);
+    const MessageLease* const lease = is_awaited ? queue.record.leases().find(seq) : nullptr;
+    return lease && LeaseRecord::is_dead_letter(*lease) ? lease : nullptr;
+}
+
 /// Restores the counts from the stored header, or from the queue's record if that has newer ones.
 void restore_counts(
     const Queue& queue, const storage::MessageHeader& header, QueuedMessage& entry) {
@@ -131,19 +138,52 @@ Queue* Paging::on_read(LoadedBatch batch) {
         std::erase_if(batch.messages, [&](const auto& one) { return one.seq >= batch.covered; });
     }
     std::vector<QueuedMessage> entries = entries_of(*queue, batch);
-    if (!queue->order.counted()) settle_missing(*queue, batch);
-    for (const auto& held : {&queue->held, &queue->claimed})
-        if (*held) keep_held(*queue, **held, entries);
-    const Recount recount = queue->order.page_in(std::move(entries), batch.covered);
-    queue->persistents.add(recount);
-    for (const auto& held : {&queue->held, &queue->claimed}) {
-        if (!*held || !(*held)->awaits()) continue;
-        const ColdRange& cold = queue->order.cold();
-        (*held)->pass(cold.active() ? cold.from : queue->order.next_seq());
-        const bool in_time = held == &queue->held || core_.now.monotonic < queue->claims_until;
-        if ((*held)->awaits() && in_time) request_page_in(*queue, true);
+    const ColdRange& cold = queue->order.cold();
+    if (cold.active() && batch.from > cold.from)
+        take_dead_letters(*queue, batch, entries);
+    else
+        page_in(*queue, batch, std::move(entries));
+    for (const auto& held : {&queue->claimed, &queue->held}) {
+        if (*held) (*held)->pass(cold.active() ? cold.from : queue->order.next_seq());
     }
+    read_reserved(*queue);
     return queue;
+}
+
+void Paging::page_in(Queue& queue, const LoadedBatch& batch, std::vector<QueuedMessage> entries) {
+    if (!queue.order.counted()) settle_missing(queue, batch);
+    for (const auto& held : {&queue.held, &queue.claimed})
+        if (*held) keep_held(queue, **held, entries);
+    queue.persistents.add(queue.order.page_in(std::move(entries), batch.covered));
+}
+
+void Paging::take_dead_letters(
+    Queue& queue, const LoadedBatch& batch, const std::vector<QueuedMessage>& entries) {
+    for (const QueuedMessage& entry : entries) {
+        const MessageLease* const mark = awaited_mark(queue, entry.seq);
+        Recount recount;
+        std::optional<QueuedMessage> taken =
+            mark ? queue.order.take_ahead(entry, recount) : std::nullopt;
+        if (!taken) continue;
+        queue.persistents.add(recount);
+        queue.held->forget(entry.seq);
+        resume_dead_letter(core_, queue, std::move(*taken), *mark);
+    }
+    // The store lacks the requested message if that is still awaited.
+    if (batch.damage.empty() && batch.covered > batch.from && awaited_mark(queue, batch.from))
+        queue.held->forget(batch.from);
+}
+
+void Paging::read_reserved(Queue& queue) {
+    if (queue.claimed && queue.claimed->awaits() && core_.now.monotonic < queue.claims_until)
+        return request_page_in(queue, true);
+    if (!queue.held || !queue.held->awaits()) return;
+    const storage::Seq seq = queue.held->first_awaited();
+    if (queue.is_damaged() || !awaited_mark(queue, seq)) return request_page_in(queue, true);
+    // A dead letter can be far behind the head, so the backlog in front of it stays in the store.
+    queue.reading = true;
+    const storage::Seq to = std::max(seq + 1, queue.order.cold().to);
+    core_.output.store.push_back(ReadRequest{queue.uid, seq, to, kReadBytes});
 }
 
 std::vector<storage::Seq> Paging::check_batch(Queue& queue, const LoadedBatch& batch) {

@@ -65,6 +65,12 @@ private:
     std::vector<QueuedMessage> entries_of(const Queue& queue, LoadedBatch& batch);
     /// Returns the cold messages that the batch should have and lacks, and reports the first one.
     std::vector<storage::Seq> check_batch(Queue& queue, const LoadedBatch& batch);
+    void page_in(Queue& queue, const LoadedBatch& batch, std::vector<QueuedMessage> entries);
+    /// Takes only the waiting dead letters from a batch that begins inside the cold range.
+    void take_dead_letters(
+        Queue& queue, const LoadedBatch& batch, const std::vector<QueuedMessage>& entries);
+    /// Requests the next reserved messages, if any are awaited.
+    void read_reserved(Queue& queue);
     void settle_missing(Queue& queue, const LoadedBatch& batch);
     /// Moves the entries that `held` awaits from `entries` into it.
     void keep_held(Queue& queue, ReservedMessages& held, std::vector<QueuedMessage>& entries);

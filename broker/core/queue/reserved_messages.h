@@ -45,6 +45,10 @@ public:
     void add(QueuedMessage entry);
     /// Stops awaiting messages below `covered`, because the read has shown that they do not exist.
     void pass(storage::Seq covered);
+    /// Requires awaits().
+    storage::Seq first_awaited() const { return awaited_.begin()->first; }
+    /// Counts the messages that have been read.
+    std::size_t size() const { return messages_.size(); }
     bool empty() const { return awaited_.empty() && messages_.empty(); }
 
     /// Takes out the messages whose reservation has ended.

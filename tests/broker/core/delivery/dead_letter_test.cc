@@ -325,6 +325,31 @@ TEST_P(KeptDeadLetters, StayExpiredThroughARestartBehindAJobThatIsRequeued) {
     EXPECT_EQ(drain(next, "late"), Bodies{"m"});
 }
 
+TEST_P(KeptDeadLetters, AreFoundAfterARestartWithoutReadingTheBacklogBeforeThem) {
+    constexpr std::uint32_t kBacklog = 200;
+    declare(c, "jobs", arguments());
+    const Bytes large(100'000, 'x');
+    for (std::uint32_t i = 0; i < kBacklog; ++i) c.publish(1, "", "jobs", large);
+    for (std::uint32_t i = 0; i < kBacklog; ++i) ASSERT_TRUE(c.get(1, "jobs", false));
+    c.publish(1, "", "jobs", "m");
+    c.publish(1, "", "jobs", "behind");
+    ASSERT_TRUE(c.get(1, "jobs", false));
+    c.send(1, amqp::BasicReject{kBacklog + 1, false});
+    broker.run();
+    broker.restart();
+    SimClient& next = client();
+    EXPECT_EQ(
+        next.call<amqp::QueuePurgeOk>(1, amqp::QueuePurge{.queue = "jobs"}).message_count,
+        kBacklog + 1);
+    EXPECT_LT(broker.core().counters().disk_reads, kBacklog / 4);
+    broker.restart();
+    SimClient& last = client();
+    declare(last, "late");
+    last.call<amqp::QueueBindOk>(1, amqp::QueueBind{0, "late", "dlx", "", false, {}});
+    broker.advance(4 * kUntilTheNextTry);
+    EXPECT_EQ(drain(last, "late"), Bodies{"m"});
+}
+
 TEST_P(KeptDeadLetters, ComeOnceToEachTarget) {
     declare(
         c,
