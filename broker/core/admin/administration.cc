@@ -274,7 +274,7 @@ void Administration::administer(AdminId id, RemoveQueue& request) {
         return answer(id, {AdminOutcome::unavailable, "the queue's leader has changed", 0});
     AdminReply reply{AdminOutcome::done, {}, ready};
     if (core_.clustered()) {
-        if (request.if_empty) entry->here->refuses_when_full = entry->here->stays_empty = true;
+        if (request.if_empty) changes_.keep_empty(*entry->here);
         const ChangeDefinitions change =
             changes_.begin_deletion(*entry, request.if_empty || request.if_unused);
         (void)changes_.propose(change, Proposal::AnswerAdmin{id, std::move(reply)});

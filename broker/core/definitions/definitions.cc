@@ -371,9 +371,7 @@ void Definitions::restore() {
 
 void Definitions::cancel_deletion(QueueEntry& entry) {
     entry.going = false;
-    if (!entry.here) return;
-    entry.here->stays_empty = false;
-    queue_limits_.apply_settings(entry, nullptr);
+    if (entry.here) entry.here->stays_empty = false;
 }
 
 void Definitions::carry_out(PutGlobalParameter& command) {

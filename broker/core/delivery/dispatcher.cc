@@ -233,7 +233,6 @@ bool Dispatcher::release_due(Queue& queue, std::uint64_t now) {
 }
 
 bool Dispatcher::refuses(Queue& queue, const Message& message) {
-    if (queue.stays_empty) return true;
     if (queue.listed_to_run && runs_ < kRunsMax) run(queue);
     if (queue.table) return table_refuses(core_, queue, message);
     if (queue_limits_.overflows_later(queue, message)) return true;

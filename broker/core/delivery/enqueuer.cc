@@ -6,8 +6,8 @@ namespace lvt::broker {
 
 Enqueued Enqueuer::enqueue(
     std::span<Queue* const> queues, MessagePtr&& message, Origin origin, const Queue* exempt) {
-    if (queues.size() != 1 || queues.front()->refuses_when_full || queues.front()->stream ||
-        queues.front()->duplicates || message->hides_bcc()) [[unlikely]]
+    if (queues.size() != 1 || queues.front()->refuses_when_full || queues.front()->stays_empty ||
+        queues.front()->stream || queues.front()->duplicates || message->hides_bcc()) [[unlikely]]
         return enqueue_in_all(queues, std::move(message), origin, exempt);
     // Most messages go to one queue without a limit, which takes over the caller's reference.
     Queue& queue = *queues.front();
@@ -50,6 +50,7 @@ Enqueued Enqueuer::enqueue(
                 core_.commits.add_delivering(*queue, core_.now.monotonic);
         } else if (
             (screening.verdict == Screening::Verdict::no_memory && origin == Origin::publisher) ||
+            (queue->stays_empty && origin == Origin::broker && queue != exempt) ||
             (queue->refuses_when_full && queue != exempt && refusing_.refuses(*queue, *message))) {
             result.rejected_by.push_back(queue);
         } else if (screening.key) {
@@ -57,6 +58,8 @@ Enqueued Enqueuer::enqueue(
         }
     }
     result.acceptance = mark.acceptance(result.rejected_by, queues.size());
+    if (result.acceptance == Acceptance::taken && all_stay_empty(queues))
+        result.acceptance = Acceptance::passed_over;
     Placement placement(core_.commits);
     auto skipped = repeating.begin();
     for (Queue* const queue : queues) {

@@ -27,7 +27,19 @@ struct Enqueued {
     bool is_in(const Queue* queue) const {
         return std::ranges::find(rejected_by, queue) == rejected_by.end();
     }
+    /// Judges a publish that has no queues elsewhere. One that gets no confirm and is not mandatory
+    /// may reach no queue, so that does not fail its transaction.
+    bool fails(const Publish& command) const {
+        return acceptance == Acceptance::refused ||
+               (acceptance == Acceptance::passed_over &&
+                (command.mandatory || command.publish_seqno != 0));
+    }
 };
+
+/// Returns true if there are queues, and all of them are being deleted as empty.
+inline bool all_stay_empty(std::span<Queue* const> queues) {
+    return !queues.empty() && std::ranges::all_of(queues, &Queue::stays_empty);
+}
 
 class Enqueuer {
 public:

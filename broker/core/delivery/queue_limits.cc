@@ -214,7 +214,7 @@ void QueueLimits::apply_settings(QueueEntry& entry, const QueueEntry* like) {
     queue.consumers.set_active_by_priority(
         is_quorum && compatibility.active_consumer_follows_priority);
     const bool limited = settings.max_length || settings.max_length_bytes;
-    queue.refuses_when_full = settings.rejects_when_full() || queue.stays_empty;
+    queue.refuses_when_full = settings.rejects_when_full();
     queue.needs_limit_checks =
         queue.needs_limit_checks || settings.message_ttl_ms || limited || ack_timeout(queue);
     touch(queue);
@@ -328,12 +328,17 @@ bool QueueLimits::end_turn(Queue& queue) {
 }
 
 bool QueueLimits::overflows_later(const Queue& queue, const Message& message) const {
-    const std::uint64_t bytes = queue.unacked_body_bytes + message.body().size();
-    if (queue.refuses_when_full || !over_length(queue, queue.unacked + 1, bytes)) return false;
-    std::uint64_t in_progress = 0;
+    if (queue.refuses_when_full) return false;
+    // An endpoint that has stopped consuming still holds its messages in flight, which have leases.
+    std::uint64_t returning = queue.record.leases().all().size();
+    if (queue.held) returning += queue.held->size();
     for (const Consumer* const consumer : queue.consumers.all())
-        if (!times_its_own_messages(core_, *consumer)) in_progress += consumer->unacked.count();
-    return queue.unacked > in_progress;
+        if (times_its_own_messages(core_, *consumer)) returning += consumer->unacked.count();
+    // These counts overlap, and some leases have ended.
+    returning = std::min<std::uint64_t>(returning, queue.unacked);
+    // Only the size of all unacknowledged messages is known.
+    const std::uint64_t bytes = queue.unacked_body_bytes + message.body().size();
+    return returning > 0 && over_length(queue, returning + 1, bytes);
 }
 
 bool QueueLimits::has_room_for(const Queue& queue, const Message& message) const {

@@ -17,7 +17,8 @@ namespace lvt::broker {
 /// Says how the queues of one shard or node have answered a publish.
 enum class Acceptance : std::uint8_t {
     taken,
-    /// All are deleted, or are full queues of subscribers. The publish fails unless a queue elsewhere takes it.
+    /// All are deleted, are being deleted as empty, or are full queues of subscribers. The publish
+    /// fails unless a queue elsewhere takes it.
     passed_over,
     /// The publish fails.
     refused,

@@ -127,7 +127,7 @@ bool Publishing::enqueue_routed(
     if (enqueued.stored) channel.last_ticket = core_.commits.ticket();
     if (enqueued.rejected) [[unlikely]]
         dead_letters_.add_rejected(enqueued);
-    if (enqueued.acceptance != Acceptance::taken) [[unlikely]] {
+    if (enqueued.fails(command)) [[unlikely]] {
         if (command.publish_seqno) nack_publish(core_, channel, command.publish_seqno);
         return false;
     }
@@ -143,7 +143,8 @@ bool Publishing::enqueue_routed(
     if (send.message) {
         const ByteView exchange = send.message->exchange();
         Queue* const target = exchange.empty() ? &queue : delay_queue_beside(queue.entry, exchange);
-        if (!target) return nack_publish(core_, channel, command.publish_seqno);
+        if (!target || target->stays_empty)
+            return nack_publish(core_, channel, command.publish_seqno);
         const Route route{{target}, {}, nullptr, false};
         Publish publish{command.session, command.channel, false, 0, std::move(send.message), {}};
         publish.message.mutable_get()->set_published_at_ms(core_.wall_ms());

@@ -67,13 +67,6 @@ bool consumes_from(const SessionState& session, const Queue& queue) {
     });
 }
 
-/// Parks the method until the queue can deliver or has read messages, as a basic.get does.
-template <class M>
-void wait_for_queue(Sessions& sessions, ChannelState& channel, Queue& queue, const M& method) {
-    sessions.park(channel, perform_again(channel, method), ParkReason::queue);
-    queue.waiting_gets.push_back(key_of(channel));
-}
-
 /// Returns true, and parks `method`, while a new leader waits for the consumers of other nodes.
 /// Until then it has too few consumers, and counts the messages that they hold as ready.
 template <class M>
@@ -81,7 +74,7 @@ bool wait_for_consumers(
     Sessions& sessions, ChannelState& channel, const QueueEntry& entry, const M& method,
     Milliseconds now) {
     if (!entry.here || !awaits_claims(*entry.here, now) || sessions.is_draining()) return false;
-    wait_for_queue(sessions, channel, *entry.here, method);
+    sessions.wait_for_queue(channel, *entry.here, perform_again(channel, method));
     return true;
 }
 
@@ -90,7 +83,7 @@ Done wait_for_lease(
     Sessions& sessions, Dispatcher& dispatcher, ChannelState& channel, Queue& queue,
     const amqp::QueueDelete& method) {
     if (sessions.is_draining() || !dispatcher.is_held_back(queue)) return no_majority_error();
-    wait_for_queue(sessions, channel, queue, method);
+    sessions.wait_for_queue(channel, queue, perform_again(channel, method));
     return {};
 }
 
@@ -357,10 +350,11 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueuePurge& method) {
     if (!(*found)->here) return remote_.purge(channel, **found, method.no_wait);
     Queue& queue = *(*found)->here;
     if (must_delay_purge(queue, core_.now.monotonic)) {
-        if (!sessions_.is_draining())
-            return wait_for_queue(sessions_, channel, queue, method), Done();
         // A connection that ends cannot wait, and must not take the messages that only look ready.
-        sessions_.deny_close(key_of(channel), "a queue may not have been purged");
+        if (sessions_.is_draining())
+            sessions_.deny_close(key_of(channel), "a queue may not have been purged");
+        else
+            sessions_.wait_for_queue(channel, queue, perform_again(channel, method));
         return {};
     }
     const auto count = static_cast<std::uint32_t>(dispatcher_.purge(queue));
@@ -439,7 +433,7 @@ void QueueMethods::propose_deletion(
         else if (!method.no_wait && !replies_early)
             sessions_.reply(waiting, ok);
     };
-    if (method.if_empty) queue.refuses_when_full = queue.stays_empty = true;
+    if (method.if_empty) changes_.keep_empty(queue);
     const bool is_conditional = !queue.stream && (method.if_empty || method.if_unused);
     changes_.propose_for(
         channel, changes_.begin_deletion(queue.entry, is_conditional), std::move(client));

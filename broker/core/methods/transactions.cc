@@ -142,6 +142,8 @@ Transactions::Forecast Transactions::forecast(ChannelState& channel) {
                     as_seen(core_.pool, message)});
             return Forecast::refused;
         }
+        if (transacted.publish.mandatory && route.elsewhere.empty() && all_stay_empty(route.queues))
+            return Forecast::refused;
         for (Queue* const queue : route.queues) {
             if (!queue->refuses_when_full) continue;
             Addition& addition = additions[queue];

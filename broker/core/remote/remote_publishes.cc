@@ -95,7 +95,8 @@ bool RemotePublishes::publish(
     const Enqueued enqueued =
         enqueuer_.enqueue(route.queues, MessagePtr(message), Origin::publisher);
     if (enqueued.stored) channel.last_ticket = core_.commits.ticket();
-    parts.refused = enqueued.acceptance == Acceptance::refused;
+    parts.refused = route.elsewhere.empty() ? enqueued.fails(command)
+                                            : enqueued.acceptance == Acceptance::refused;
     const bool stored = add_here(parts, route, enqueued);
     for (const QueueEntry* const queue : route.elsewhere) add_elsewhere(parts, channel, *queue);
     const bool reached = !route.queues.empty() || !parts.peers.empty();
@@ -112,7 +113,7 @@ bool RemotePublishes::publish(
                                      core_.topology.supports(FeatureLevel::v0_5);
     const bool needs_one_taker =
         is_moved_to_several || (message->hides_bcc() && mark_of(*message).needs_one_taker);
-    if (seqno && !refused && count > 0 && (stored || count > 1 || needs_one_taker)) {
+    if (seqno && !refused && count > 0 && (takers > 1 || needs_one_taker)) {
         wait = confirm_when_all(channel, seqno, stored);
         if (needs_one_taker) wait->takers = takers;
     }

@@ -329,6 +329,15 @@ TEST_P(QueueOperations, AMoveMakesNoFullQueueDropItsHead) {
     EXPECT_EQ(drain("q"), numbers(2, 5));
 }
 
+TEST_P(QueueOperations, AMoveLeavesNoRoomForWhatClientsHaveTakenFromItsTarget) {
+    declare("small", amqp::Table().add_long("x-max-length", 2));
+    declare("q");
+    fill("small", 1);
+    ASSERT_TRUE(client_.get(1, "small", false));
+    fill("q", 2);
+    EXPECT_EQ(move("q", To::queue, "small").count, 2U);
+}
+
 TEST_P(QueueOperations, StaysWhereTheTargetIsFullMissingOrForbidden) {
     amqp::Table arguments;
     arguments.add_long("x-max-length", 2).add_string("x-overflow", "reject-publish");

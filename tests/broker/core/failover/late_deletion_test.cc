@@ -113,6 +113,47 @@ TEST_P(LateDeletionTest, AQueueThatWasDeletedAsEmptyRejectsWhatWasOnItsWayToItAl
     EXPECT_EQ(client.expect<amqp::BasicAck>().delivery_tag, 2U);
 }
 
+TEST_P(LateDeletionTest, AQueueThatIsBeingDeletedAsEmptyFailsOnlyWhatNeedsIt) {
+    home.declare_queue(1, "work");
+    client.declare_queue(1, "other");
+    for (const ByteView queue : {"work", "other"}) bind(client, queue, "amq.fanout");
+    nodes.hold_metadata(0, true);
+    home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
+    pass(10);
+    for (const std::size_t node : {0, 1, 2}) {
+        SimClient& publisher = nodes.client(node);
+        confirm_mode(publisher);
+        publisher.publish(1, "", "work", "alone");
+        pass(50);
+        publisher.expect<amqp::BasicNack>();
+        publisher.publish(1, "amq.fanout", "", "both");
+        pass(50);
+        publisher.expect<amqp::BasicAck>();
+        SimClient& worker = nodes.client(node);
+        worker.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+        worker.publish(1, "", "work", "alone");
+        worker.publish(1, "amq.fanout", "", "both");
+        worker.send(1, amqp::TxCommit{});
+        pass(50);
+        worker.expect<amqp::TxCommitOk>();
+    }
+    EXPECT_EQ(rest("other").size(), 6U);
+}
+
+TEST_P(LateDeletionTest, AQueueWhoseDeletionIsCancelledHasWhatWasConfirmedMeanwhile) {
+    home.declare_queue(1, "work");
+    client.declare_queue(1, "other");
+    for (const ByteView queue : {"work", "other"}) bind(client, queue, "amq.fanout");
+    nodes.hold_metadata(0, true);
+    home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
+    pass(10);
+    client.publish(1, "amq.fanout", "", "both");
+    pass(50);
+    client.expect<amqp::BasicAck>();
+    publish_at_next_leader();
+    EXPECT_EQ(rest("work").size(), 2U);
+}
+
 TEST_P(LateDeletionTest, ADeletionWithoutAConditionStillApplies) {
     home.declare_queue(1, "work");
     nodes.hold_metadata(0, true);
