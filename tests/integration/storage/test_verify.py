@@ -25,9 +25,15 @@ def contents(directory):
     return {path: path.read_bytes() for path in directory.rglob("*") if path.is_file()}
 
 
-def offset_of_message(data):
-    offsets = (data.find(body_of(number)[100:132]) for number in range(100))
-    return next((offset for offset in offsets if offset > 0), None)
+def only_copies(files):
+    """Returns the offset of one message in each file that has a message which no other file has."""
+    offsets = {}
+    for number in range(100):
+        part = body_of(number)[100:132]
+        holders = [path for path, data in files.items() if part in data]
+        if len(holders) == 1:
+            offsets.setdefault(holders[0], files[holders[0]].find(part))
+    return offsets
 
 
 @needs_own_broker
@@ -50,10 +56,10 @@ class OneNode(BrokerCase):
         self.assertIn("The backup is intact.", verify(backup, scratch).stdout)
         self.assertTrue(before == contents(backup))
 
-        # A journal whose messages have all moved to the tables has only unused space.
-        places = {path: offset_of_message(data) for path, data in before.items()}
-        self.assertTrue(any(places.values()))
-        for file in filter(places.get, places):
+        # Damage to the journal is harmless where it is unused, or where a table has its messages.
+        places = only_copies(before)
+        self.assertTrue(places)
+        for file in places:
             for harm in (lambda path: flip_bit(path, places[file]), lambda path: path.unlink()):
                 copy = shutil.copytree(backup, self.directory / "copy")
                 harm(copy / file.relative_to(backup))
