@@ -21,12 +21,6 @@ constexpr std::uint64_t kMovingBytesMax = 2 * 1024 * 1024;
 /// long move.
 constexpr std::uint64_t kMovedInAlarmBytesMax = 8 * 1024 * 1024;
 
-bool is_cold(const Queue& queue, Seq seq) {
-    const ColdRange& cold = queue.order.cold();
-    return cold.from <= seq && seq < cold.to && !queue.is_settled(seq) &&
-           !queue.order.is_taken_ahead(seq);
-}
-
 const QueuedMessage* find_resident(const Queue& queue, Seq seq) {
     const QueuedMessage* const entry = queue.order.find_from(seq);
     return entry && entry->seq == seq ? entry : nullptr;

@@ -18,8 +18,8 @@ void CommitBuilder::settle_page(Queue& queue, const QueuePage& page, Millisecond
 void CommitBuilder::settle_cold(Queue& queue, Milliseconds deadline) {
     const ColdRange& cold = queue.order.cold();
     if (!cold.active()) return;
-    // A message that waits for another queue, or is on its way there, is not ready.
-    const bool may_have_gaps = queue.has_waiting_messages();
+    // A message that was taken ahead is not ready. It has gone to a client or towards another queue.
+    const bool may_have_gaps = queue.unacked > 0 || queue.has_waiting_messages();
     Seq from = cold.from;
     for (Seq seq = from; may_have_gaps && seq < cold.to; ++seq) {
         if (!queue.order.is_taken_ahead(seq)) continue;

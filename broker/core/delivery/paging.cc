@@ -78,6 +78,12 @@ void restore_counts(
 
 }  // namespace
 
+bool is_cold(const Queue& queue, storage::Seq seq) {
+    const ColdRange& cold = queue.order.cold();
+    return cold.from <= seq && seq < cold.to && !queue.is_settled(seq) &&
+           !queue.order.is_taken_ahead(seq);
+}
+
 void Paging::request_page_in(Queue& queue, bool much) {
     if (queue.stream) return core_.list_to_run(queue);
     if (queue.reading || queue.is_stopped()) return;

@@ -439,14 +439,13 @@ bool QueueLimits::reserve(Queue& queue, const std::vector<ClaimedMessage>& messa
     }
     const std::uint64_t until_ms =
         core_.monotonic_ms() + static_cast<std::uint64_t>(kClaimTimeout.count());
-    const ColdRange cold = queue.order.cold();
     for (const ClaimedMessage& one : messages) {
         const bool is_known =
             queue.claimed->knows(one.seq) || (queue.held && queue.held->knows(one.seq));
         const bool is_stored = queue.record.lives(one.seq) && !queue.is_settled(one.seq);
         // After a failover, the number of a message that was not stored may belong to another one.
         if (is_known || (!is_stored && queue.entry.replicated)) continue;
-        if (is_stored && one.seq >= cold.from && one.seq < cold.to) {
+        if (is_stored && is_cold(queue, one.seq)) {
             queue.claimed->await(one.seq, until_ms);
         } else if (auto entry = queue.order.take_at(one.seq)) {
             queue.count_unacked(*entry->message);

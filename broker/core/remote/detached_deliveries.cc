@@ -104,10 +104,9 @@ bool DetachedDeliveries::hold(QueueUid uid, Seq seq) {
     Queue& queue = *core_.topology.find_queue(uid);
     if (queue.is_settled(seq) || (queue.held && queue.held->knows(seq))) return false;
     if (queue.claimed && queue.claimed->knows(seq)) return false;
-    const ColdRange cold = queue.order.cold();
-    const bool is_cold = seq >= cold.from && seq < cold.to;
-    std::optional<QueuedMessage> entry = is_cold ? std::nullopt : queue.order.take_at(seq);
-    if (!is_cold && !entry) return false;
+    const bool is_unread = is_cold(queue, seq);
+    std::optional<QueuedMessage> entry = is_unread ? std::nullopt : queue.order.take_at(seq);
+    if (!is_unread && !entry) return false;
     if (!queue.claimed) queue.claimed = std::make_unique<ReservedMessages>();
     queue.claims_until = core_.now.monotonic + kDetachedReadTime;
     // The timer resumes deliveries after a slow read, and then arms itself for the next expiry.
