@@ -37,7 +37,7 @@ ApiError error_of_publish(PublishEnd end) {
     return {
         ErrorCode::service_unavailable,
         "The queue did not accept the message: its leader is not reachable, it has reached its "
-        "length limit, or the broker is out of memory or disk."};
+        "length limit or has just been deleted, or the broker is out of memory or disk."};
 }
 
 ApiError too_many_ids(std::uint64_t bytes_max) {
@@ -174,7 +174,11 @@ std::optional<ApiError> Endpoint::send_one(
     if (!ShortView::of(queue) || !ShortView::of(envelope.exchange))
         return ApiError{ErrorCode::invalid_parameter_value, "The name of the queue is too long."};
     Sent& sent = sending->sent[place];
-    Publisher::Done ended = [sending, place](PublishEnd end) { sending->end(place, end); };
+    Publisher::Done ended = [this, sending, place](PublishEnd end) {
+        // The core also confirms a message whose queue was deleted just before it arrived.
+        const bool is_gone = end == PublishEnd::durable && !find(sending->action.queue);
+        sending->end(place, is_gone ? PublishEnd::refused : end);
+    };
     std::optional<broker::DeduplicationId> id;
     const broker::QueueEntry* const target = is_fifo(queue) ? find(queue) : nullptr;
     if (target) {
