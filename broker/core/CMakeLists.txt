@@ -44,6 +44,7 @@ leveret_library(leveret_core CORE_HEADERS
         delivery/dead_letters.cc
         delivery/deduplication.cc
         delivery/direct_replies.cc
+        delivery/hidden_messages.cc
         delivery/large_deliveries.cc
         delivery/leases.cc
         delivery/message_ids.cc

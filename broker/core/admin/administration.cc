@@ -10,6 +10,7 @@
 #include "broker/core/definitions/new_features.h"
 #include "broker/core/definitions/vhost_protection.h"
 #include "broker/core/delivery/dispatcher.h"
+#include "broker/core/delivery/hidden_messages.h"
 #include "broker/core/delivery/queue_limits.h"
 #include "broker/core/replication/shard_placement.h"
 #include "broker/core/replication/shards.h"
@@ -264,7 +265,7 @@ void Administration::administer(AdminId id, RemoveQueue& request) {
     const Queue* const queue = entry->here.get();
     if (!queue && (request.if_empty || request.if_unused)) return answer(id, elsewhere(*entry));
     const std::uint64_t ready = queue ? listed_ready(*queue) : 0;
-    if (request.if_empty && (ready > 0 || queue->has_waiting_messages()))
+    if (request.if_empty && (ready > 0 || has_hidden_messages(core_, *queue)))
         return answer(id, {AdminOutcome::not_empty, request.queue, 0});
     if (request.if_unused && !queue->consumers.empty())
         return answer(id, {AdminOutcome::in_use, request.queue, 0});
@@ -274,7 +275,7 @@ void Administration::administer(AdminId id, RemoveQueue& request) {
         return answer(id, {AdminOutcome::unavailable, "the queue's leader has changed", 0});
     AdminReply reply{AdminOutcome::done, {}, ready};
     if (core_.clustered()) {
-        if (request.if_empty) changes_.keep_empty(*entry->here);
+        if (request.if_empty) entry->here->stays_empty = true;
         const ChangeDefinitions change =
             changes_.begin_deletion(*entry, request.if_empty || request.if_unused);
         (void)changes_.propose(change, Proposal::AnswerAdmin{id, std::move(reply)});

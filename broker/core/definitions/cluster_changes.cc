@@ -293,11 +293,6 @@ ChangeDefinitions ClusterChanges::begin_deletion(QueueEntry& entry, bool is_cond
     return {{DeleteQueue{entry.vhost->name(), entry.name, entry.uid}}, {}};
 }
 
-void ClusterChanges::keep_empty(Queue& queue) const {
-    // A node of version 0.4.0 would fail a publish that other queues have taken.
-    queue.stays_empty = core_.topology.supports(FeatureLevel::v0_5);
-}
-
 void ClusterChanges::delete_queue(QueueEntry& entry) {
     if (!core_.clustered()) return definitions_.drop_queue(entry);
     if (entry.going) return;

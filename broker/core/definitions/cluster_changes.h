@@ -49,8 +49,6 @@ public:
     /// Marks the queue as being deleted, and returns the change to propose. If the deletion depends
     /// on the queue's state and another node leads the queue first, its outcome is `unavailable`.
     ChangeDefinitions begin_deletion(QueueEntry& entry, bool is_conditional) const;
-    /// Keeps clients from relying on a queue whose deletion with if-empty is about to be proposed.
-    void keep_empty(Queue& queue) const;
     /// Returns false if the queue must not be deleted for being unused or empty now. Another leader
     /// may know better, or the deletion would apply only after an outage, to all later messages.
     bool can_judge(const QueueEntry& entry) const;

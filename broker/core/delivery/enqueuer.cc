@@ -58,7 +58,9 @@ Enqueued Enqueuer::enqueue(
         }
     }
     result.acceptance = mark.acceptance(result.rejected_by, queues.size());
-    if (result.acceptance == Acceptance::taken && all_stay_empty(queues))
+    // A node of version 0.4.0 would fail a client's publish that other queues have taken.
+    if (result.acceptance == Acceptance::taken && all_stay_empty(queues) &&
+        (message->provenance() == Provenance::moved || core_.topology.supports(FeatureLevel::v0_5)))
         result.acceptance = Acceptance::passed_over;
     Placement placement(core_.commits);
     auto skipped = repeating.begin();

@@ -11,6 +11,7 @@
 #include "broker/core/definitions/new_features.h"
 #include "broker/core/definitions/session_expiry.h"
 #include "broker/core/delivery/dispatcher.h"
+#include "broker/core/delivery/hidden_messages.h"
 #include "broker/core/delivery/queue_limits.h"
 #include "broker/core/delivery/resent_publishes.h"
 #include "broker/core/message/reply_to.h"
@@ -398,12 +399,13 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
     // As in RabbitMQ, a stream ignores both conditions and reports no messages.
     const std::uint64_t ready = queue.stream ? 0 : listed_ready(queue);
     if (method.if_unused && !queue.stream && !queue.consumers.empty()) return refuse("in use");
-    if (method.if_empty && (ready > 0 || queue.has_waiting_messages())) return refuse("not empty");
+    if (method.if_empty && (ready > 0 || has_hidden_messages(core_, queue)))
+        return refuse("not empty");
     if ((method.if_empty || method.if_unused) && !changes_.can_judge(*entry))
         return wait_for_lease(sessions_, dispatcher_, channel, *entry->here, method);
     // A large number of bindings is removed over several turns first, so that no client sees a
-    // half-deleted queue.
-    if (!core_.clustered() && !sessions_.is_draining() &&
+    // half-deleted queue. A condition could fail in a later turn, when they are gone.
+    if (!core_.clustered() && !sessions_.is_draining() && !method.if_empty && !method.if_unused &&
         core_.topology.unbind_most(*entry, kUnboundAtOnce)) {
         core_.client_work.add_settles(kUnboundAtOnce * kUnbindCost);
         sessions_.park(channel, perform_again(channel, method), ParkReason::turn);
@@ -433,7 +435,7 @@ void QueueMethods::propose_deletion(
         else if (!method.no_wait && !replies_early)
             sessions_.reply(waiting, ok);
     };
-    if (method.if_empty) changes_.keep_empty(queue);
+    if (method.if_empty) queue.stays_empty = true;
     const bool is_conditional = !queue.stream && (method.if_empty || method.if_unused);
     changes_.propose_for(
         channel, changes_.begin_deletion(queue.entry, is_conditional), std::move(client));

@@ -41,7 +41,7 @@ bool is_deleted(const Topology& topology, storage::QueueUid uid) {
 bool is_for_queue_deleted_as_empty(
     const CoreContext& core, const std::vector<storage::QueueUid>& uids) {
     return uids.size() == 1 && !core.deleted_as_empty.empty() &&
-           is_deleted(core.topology, uids.front()) &&
+           is_deleted(core.topology, uids.front()) && core.topology.supports(FeatureLevel::v0_5) &&
            std::ranges::find(core.deleted_as_empty, uids.front()) != core.deleted_as_empty.end();
 }
 

@@ -94,6 +94,22 @@ TEST_P(Turns, YieldedPublishesKeepTheirOrderAndPrecedeLaterReplies) {
     }
 }
 
+TEST_P(Turns, AQueueKeepsAllBindingsUnlessItsConditionalDeletionSucceeds) {
+    constexpr std::size_t kBindings = 5'000;
+    const auto find = [&] { return broker.core().topology().find_vhost("/")->find_queue("small"); };
+    for (std::size_t i = 0; i < kBindings; ++i)
+        flooder->send(1, amqp::QueueBind{0, "small", "amq.direct", std::to_string(i), true, {}});
+    broker.run();
+    const std::size_t bound = find()->bound_from.size();
+    ASSERT_GE(bound, kBindings);
+    flooder->send(1, amqp::QueueDelete{.queue = "small", .if_empty = true});
+    for (int step = 0; step < 10'000 && find(); ++step) {
+        ASSERT_EQ(find()->bound_from.size(), bound);
+        broker.run(1);
+    }
+    flooder->expect<amqp::QueueDeleteOk>();
+}
+
 TEST_P(Turns, CloseWaitsForWhatWasPublishedBeforeIt) {
     flood();
     flooder->call<amqp::ConnectionCloseOk>(0, amqp::ConnectionClose{200, "bye", 0, 0});

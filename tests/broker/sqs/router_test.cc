@@ -197,6 +197,34 @@ TEST_F(RouterTest, ARedriveCountsWhatItsDestinationHasInFlightOrPrepared) {
     }
 }
 
+TEST_F(RouterTest, IfEmptyCountsDelayedAndPreparedMessagesButNotThoseInFlight) {
+    const auto remove_if_empty = [&](const char* queue) {
+        broker::SimCluster& nodes = cluster_.nodes();
+        nodes.node(0).begin(broker::RemoveQueue{"/", queue, true, false});
+        cluster_.advance(200ms);
+        return nodes.node(0).core().topology().find_vhost("/")->find_queue(queue) == nullptr;
+    };
+    cluster_.call(1, "SendMessage", {{"QueueUrl", "q"}, {"MessageBody", "a"}, {"DelaySeconds", 5}});
+    EXPECT_FALSE(remove_if_empty("q"));
+    for (const char* const body : {"a", "b"}) send(1, "q.fifo", body);
+    remove(1, "q.fifo", receive(1, "q.fifo").at(0));
+    EXPECT_FALSE(remove_if_empty("q.fifo"));
+    ASSERT_EQ(bodies(receive(1, "q.fifo")), "b");
+    // The lease reaches the queue's record a moment after the reply.
+    cluster_.advance(200ms);
+    EXPECT_TRUE(remove_if_empty("q.fifo"));
+}
+
+TEST_F(RouterTest, ASendFailsIfItsQueueIsDeletedBeforeTheMessageArrives) {
+    cluster_.nodes().stall(1, 0);
+    const SqsCluster::Pending sent = cluster_.put(1, "SendMessage", sending("q", "a", "g"));
+    cluster_.advance(100ms);
+    cluster_.call(0, "DeleteQueue", {{"QueueUrl", "q"}});
+    cluster_.advance(100ms);
+    cluster_.nodes().unstall_all();
+    EXPECT_FALSE(cluster_.await(sent).has_value());
+}
+
 TEST_F(RouterTest, ARedriveKeepsAMessageWhoseDestinationHasJustBeenDeleted) {
     constexpr const char* dead = "arn:aws:sqs:us-east-1:000000000000:dead";
     broker::SimCluster& nodes = cluster_.nodes();

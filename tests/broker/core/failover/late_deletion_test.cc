@@ -164,5 +164,29 @@ TEST_P(LateDeletionTest, ADeletionWithoutAConditionStillApplies) {
     EXPECT_FALSE(exists());
 }
 
+/// The cluster keeps the feature level of an earlier version.
+using DeletionDuringUpgradeTest = FailoverTest;
+INSTANTIATE_TEST_SUITE_P(Modes, DeletionDuringUpgradeTest, remote_modes(), name_of_mode);
+
+TEST_P(DeletionDuringUpgradeTest, AMovedMessageStaysInItsSourceIfItsTargetIsDeletedAsEmpty) {
+    home.declare_queue(1, "work");
+    client.declare_queue(1, "source");
+    publish_numbers(client, "source", 0, 1);
+    nodes.hold_metadata(0, true);
+    home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
+    pass(100);
+    MoveMessages request;
+    request.vhost = "/";
+    request.queue = "source";
+    request.target = "work";
+    ASSERT_TRUE(entry(1, "source").here);
+    nodes.node(1).begin(std::move(request));
+    pass(300);
+    nodes.hold_metadata(0, false);
+    pass(300);
+    home.expect<amqp::QueueDeleteOk>();
+    EXPECT_EQ(rest("source"), numbers(0, 1));
+}
+
 }  // namespace
 }  // namespace lvt::broker

@@ -1,0 +1,14 @@
+// A queue can have messages that are neither ready nor held by a client. A deletion with if-empty
+// must not take them.
+#pragma once
+
+#include "broker/core/context/core_context.h"
+
+namespace lvt::broker {
+
+/// Returns true if the queue has retries, waiting dead letters, messages on their way to another
+/// queue, messages that the SQS endpoint has prepared for later receives, or delayed messages in an
+/// exchange that names it in x-delayed-near-queue.
+bool has_hidden_messages(const CoreContext& core, const Queue& queue);
+
+}  // namespace lvt::broker
