@@ -139,7 +139,7 @@ bool MoveJob::step_by_position(Queue& queue) {
         const std::shared_ptr<const PagedPeek> peek = std::move(peek_);
         const Seq wanted = request_.positions[next_position_++];
         const auto found = std::ranges::find(peek->entries, wanted, &QueuedMessage::seq);
-        if (found == peek->entries.end() || !is_cold(queue, wanted))
+        if (found == peek->entries.end() || !queue.is_cold(wanted))
             leave(kGone);
         else
             (void)move(queue, *found);
@@ -151,7 +151,7 @@ bool MoveJob::step_by_position(Queue& queue) {
             if (!move(queue, QueuedMessage(*entry))) return false;
             continue;
         }
-        if (is_cold(queue, seq)) {
+        if (queue.is_cold(seq)) {
             peek_ = paging_.peek(queue, seq, 1);
             return false;
         }
@@ -194,7 +194,7 @@ bool MoveJob::move(Queue& queue, const QueuedMessage& entry) {
                 to.queue->name);
     }
     if (!to.refusal.empty()) return leave(std::move(to.refusal)), true;
-    if (!find_resident(queue, entry.seq) && !is_cold(queue, entry.seq))
+    if (!find_resident(queue, entry.seq) && !queue.is_cold(entry.seq))
         return !load_chosen(queue, entry.seq);
     Recount recount;
     const QueuedMessage taken = *queue.order.take_ahead(entry, recount);

@@ -36,6 +36,7 @@ void unmark_dead_letter(CoreContext& core, Queue& queue, const PendingDeadLetter
 void resume_dead_letter(
     CoreContext& core, Queue& queue, QueuedMessage entry, const MessageLease& mark) {
     const DeathReason reason = kReasons.at(mark.until_ms - 1);
+    queue.held->forget(entry.seq);
     // The first pause counts as over, so the attempt is due at once.
     pending_dead_letters_of(core, queue)
         .hold({std::move(entry), reason}, core.elapsed() - PendingDeadLetters::kPauseMin);

@@ -11,7 +11,7 @@ namespace lvt::broker {
 void mark_dead_letter(CoreContext& core, Queue& queue, const PendingDeadLetter& death);
 /// Stores that the message is an ordinary one again.
 void unmark_dead_letter(CoreContext& core, Queue& queue, const PendingDeadLetter& death);
-/// Schedules the next attempt for a marked message that has been read from the store.
+/// Ends the reservation of a marked message that has been read, and schedules its next attempt.
 void resume_dead_letter(
     CoreContext& core, Queue& queue, QueuedMessage entry, const MessageLease& mark);
 

@@ -78,12 +78,6 @@ void restore_counts(
 
 }  // namespace
 
-bool is_cold(const Queue& queue, storage::Seq seq) {
-    const ColdRange& cold = queue.order.cold();
-    return cold.from <= seq && seq < cold.to && !queue.is_settled(seq) &&
-           !queue.order.is_taken_ahead(seq);
-}
-
 void Paging::request_page_in(Queue& queue, bool much) {
     if (queue.stream) return core_.list_to_run(queue);
     if (queue.reading || queue.is_stopped()) return;
@@ -172,7 +166,6 @@ void Paging::take_dead_letters(
             mark ? queue.order.take_ahead(entry, recount) : std::nullopt;
         if (!taken) continue;
         queue.persistents.add(recount);
-        queue.held->forget(entry.seq);
         resume_dead_letter(core_, queue, std::move(*taken), *mark);
     }
     // The store lacks the requested message if that is still awaited.
@@ -220,14 +213,13 @@ void Paging::keep_held(Queue& queue, ReservedMessages& held, std::vector<QueuedM
             continue;
         }
         queue.persistents.add(queue.order.deliver_cold(entry));
-        const MessageLease* const lease =
-            &held == queue.held.get() ? queue.record.leases().find(entry.seq) : nullptr;
-        if (lease && LeaseRecord::is_dead_letter(*lease)) {
-            held.forget(entry.seq);
-            resume_dead_letter(core_, queue, std::move(entry), *lease);
+        if (const MessageLease* const mark = awaited_mark(queue, entry.seq)) {
+            resume_dead_letter(core_, queue, std::move(entry), *mark);
             continue;
         }
         queue.count_unacked(*entry.message);
+        const MessageLease* const lease =
+            &held == queue.held.get() ? queue.record.leases().find(entry.seq) : nullptr;
         // A lease without a secret is that of a delayed retry.
         if (lease && lease->secret == 0) held.count_retry(entry, core_.retry_bytes);
         held.add(std::move(entry));

@@ -11,9 +11,6 @@
 
 namespace lvt::broker {
 
-/// Returns true if the message is ready, and only the store has it.
-bool is_cold(const Queue& queue, storage::Seq seq);
-
 class Paging {
 public:
     explicit Paging(CoreContext& core) : core_(core) {}

@@ -445,7 +445,7 @@ bool QueueLimits::reserve(Queue& queue, const std::vector<ClaimedMessage>& messa
         const bool is_stored = queue.record.lives(one.seq) && !queue.is_settled(one.seq);
         // After a failover, the number of a message that was not stored may belong to another one.
         if (is_known || (!is_stored && queue.entry.replicated)) continue;
-        if (is_stored && is_cold(queue, one.seq)) {
+        if (is_stored && queue.is_cold(one.seq)) {
             queue.claimed->await(one.seq, until_ms);
         } else if (auto entry = queue.order.take_at(one.seq)) {
             queue.count_unacked(*entry->message);

@@ -118,6 +118,11 @@ struct Queue {
     bool is_settled(storage::Seq seq) const {
         return changes.is_settled(seq) || record.settled().contains(seq);
     }
+    /// Returns true if the message is ready, and only the store has it.
+    bool is_cold(storage::Seq seq) const {
+        const ColdRange& cold = order.cold();
+        return cold.from <= seq && seq < cold.to && !is_settled(seq) && !order.is_taken_ahead(seq);
+    }
     /// Returns true if one of its ready messages cannot be read from disk.
     bool is_damaged() const {
         if (has_damaged_page) return true;

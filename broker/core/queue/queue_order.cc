@@ -124,6 +124,11 @@ std::optional<QueuedMessage> QueueOrder::take_ahead(const QueuedMessage& copy, R
     return entry;
 }
 
+std::vector<storage::SeqRun> QueueOrder::cold_runs() const {
+    const storage::SeqRun all{cold().from, cold().to - cold().from};
+    return taken_ahead_ ? taken_ahead_->missing(all) : std::vector{all};
+}
+
 Recount QueueOrder::take_cold(const QueuedMessage& entry) {
     Recount recount;
     ready_total_ -= ready();

@@ -144,6 +144,8 @@ public:
     // Returns the part of the queue that is only in the store.
 
     const ColdRange& cold() const { return cold_.range(); }
+    /// Returns the cold range without the messages that were taken ahead. Requires cold().active().
+    std::vector<storage::SeqRun> cold_runs() const;
     /// Returns true if the count of the cold messages is exact.
     bool counted() const { return cold_.exact(); }
     /// Returns true if no message is cold, in the tail or in a page.

@@ -104,7 +104,7 @@ bool DetachedDeliveries::hold(QueueUid uid, Seq seq) {
     Queue& queue = *core_.topology.find_queue(uid);
     if (queue.is_settled(seq) || (queue.held && queue.held->knows(seq))) return false;
     if (queue.claimed && queue.claimed->knows(seq)) return false;
-    const bool is_unread = is_cold(queue, seq);
+    const bool is_unread = queue.is_cold(seq);
     std::optional<QueuedMessage> entry = is_unread ? std::nullopt : queue.order.take_at(seq);
     if (!is_unread && !entry) return false;
     if (!queue.claimed) queue.claimed = std::make_unique<ReservedMessages>();

@@ -1,7 +1,6 @@
 #include "broker/core/replication/late_acks.h"
 
 #include "broker/core/context/sessions.h"
-#include "broker/core/delivery/paging.h"
 #include "broker/core/delivery/settlement.h"
 
 #include <algorithm>
@@ -39,7 +38,7 @@ std::vector<storage::Target> LateAcks::discard(const std::vector<storage::Target
     for_each_live(rejected, [&](Queue& queue, Seq seq) {
         if (std::optional<QueuedMessage> entry = take_resident(queue, seq))
             settlement_.discard(queue, std::move(*entry));
-        else if (is_cold(queue, seq))
+        else if (queue.is_cold(seq))
             unread.push_back({queue.uid, seq});
         else
             rest.emplace(queue.uid, seq);
@@ -65,7 +64,7 @@ bool LateAcks::settle_in_queue(Queue& queue, Seq seq, std::vector<storage::Targe
         core_.settle(queue, seq, *entry->message);
         return true;
     }
-    if (!is_cold(queue, seq)) return false;
+    if (!queue.is_cold(seq)) return false;
     if (queue.entry.settings.max_length_bytes && !queue.is_stopped()) {
         unread.push_back({queue.uid, seq});
         return true;
