@@ -36,6 +36,7 @@ void CoreSession::begin() {
     login.principal = login_.principal;
     login.owner = login_.owner;
     login.peer = login_.peer;
+    login.traits = login_.traits;
     core_.log_in(std::move(login));
     constexpr std::uint16_t channel_max = std::numeric_limits<std::uint16_t>::max();
     amqp::Table properties;

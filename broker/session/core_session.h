@@ -49,6 +49,7 @@ struct LocalLogin {
     Bytes peer;
     /// During a memory or disk alarm, publishes are nacked instead of delayed.
     bool nacks_on_alarm = false;
+    ProtocolTraits traits = {};
 };
 
 class CoreSession {

@@ -39,8 +39,11 @@ const broker::Unacked* find_unacked(
 Endpoint::Endpoint(EndpointParts parts)
     : parts_(std::move(parts)),
       session_(
-          parts_.submit,
-          {.vhost = parts_.vhost, .owner = true, .peer = "SQS", .nacks_on_alarm = true}),
+          parts_.submit, {.vhost = parts_.vhost,
+                          .owner = true,
+                          .peer = "SQS",
+                          .nacks_on_alarm = true,
+                          .traits = {.confirm_needs_route = true}}),
       lapsed_(lapsed_entries_max(parts_.lapsed_bytes_max)),
       moves_(
           {session_,

@@ -86,6 +86,7 @@ private:
     /// Publishes one entry, or returns the reason why it cannot be sent.
     std::optional<ApiError> send_one(
         const Caller& caller, const std::shared_ptr<Sending>& sending, std::size_t place, Time now);
+    void end_send(Sending& sending, std::size_t place, PublishEnd end, bool is_delayed);
     /// Publishes the message of a FIFO queue, and stores its ID with it.
     void publish_fifo(
         const broker::QueueEntry& queue, broker::MessagePtr message,

@@ -37,7 +37,7 @@ ApiError error_of_publish(PublishEnd end) {
     return {
         ErrorCode::service_unavailable,
         "The queue did not accept the message: its leader is not reachable, it has reached its "
-        "length limit or has just been deleted, or the broker is out of memory or disk."};
+        "length limit or is being deleted, or the broker is out of memory or disk."};
 }
 
 ApiError too_many_ids(std::uint64_t bytes_max) {
@@ -91,10 +91,12 @@ struct Endpoint::Sending : SendOutcome {
 
     void end(std::size_t place, PublishEnd end) {
         is_in_doubt = is_in_doubt || (end == PublishEnd::lost && is_fifo(action.queue));
-        if (end == PublishEnd::durable)
-            successful.push_back(place);
-        else
-            errors[place] = error_of_publish(end);
+        if (end != PublishEnd::durable) return fail(place, error_of_publish(end));
+        successful.push_back(place);
+        if (--waiting == 0) finish();
+    }
+    void fail(std::size_t place, ApiError error) {
+        errors[place] = std::move(error);
         if (--waiting == 0) finish();
     }
     void finish() {
@@ -145,10 +147,7 @@ void Endpoint::send(const Caller& caller, const std::shared_ptr<Sending>& sendin
     // The extra count keeps the request from finishing before all entries are published.
     sending->waiting = count + 1;
     for (std::size_t i = 0; i < count; ++i) {
-        auto fault = send_one(caller, sending, i, now);
-        if (!fault) continue;
-        sending->errors[i] = std::move(*fault);
-        --sending->waiting;
+        if (auto fault = send_one(caller, sending, i, now)) sending->fail(i, std::move(*fault));
     }
     if (--sending->waiting == 0) sending->finish();
 }
@@ -174,10 +173,8 @@ std::optional<ApiError> Endpoint::send_one(
     if (!ShortView::of(queue) || !ShortView::of(envelope.exchange))
         return ApiError{ErrorCode::invalid_parameter_value, "The name of the queue is too long."};
     Sent& sent = sending->sent[place];
-    Publisher::Done ended = [this, sending, place](PublishEnd end) {
-        // The core also confirms a message whose queue was deleted just before it arrived.
-        const bool is_gone = end == PublishEnd::durable && !find(sending->action.queue);
-        sending->end(place, is_gone ? PublishEnd::refused : end);
+    Publisher::Done ended = [this, sending, place, delay_s](PublishEnd end) {
+        end_send(*sending, place, end, delay_s > 0);
     };
     std::optional<broker::DeduplicationId> id;
     const broker::QueueEntry* const target = is_fifo(queue) ? find(queue) : nullptr;
@@ -211,6 +208,15 @@ std::optional<ApiError> Endpoint::send_one(
     else
         publisher_.publish(std::move(message), std::move(ended));
     return std::nullopt;
+}
+
+void Endpoint::end_send(Sending& sending, std::size_t place, PublishEnd end, bool is_delayed) {
+    if (end == PublishEnd::lost || (end == PublishEnd::durable && !is_delayed))
+        return sending.end(place, end);
+    // The exchange takes a delayed message even if its queue has just been deleted.
+    const broker::QueueEntry* const queue = find(sending.action.queue);
+    if (!queue) return sending.fail(place, no_such_queue());
+    sending.end(place, contents_of(*queue).stays_empty ? PublishEnd::refused : end);
 }
 
 void Endpoint::publish_fifo(

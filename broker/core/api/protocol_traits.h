@@ -23,6 +23,8 @@ struct ProtocolTraits {
     bool commits_wholly = false;
     /// The same happens if no queue gets a mandatory message of the commit.
     bool commit_needs_routes = false;
+    /// A publish that reaches no queue gets a nack instead of a confirm.
+    bool confirm_needs_route = false;
 };
 
 }  // namespace lvt::broker

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "broker/core/context/core_context.h"
+#include "broker/core/context/session_state.h"
 #include "broker/core/delivery/message_refusal.h"
 #include "broker/core/delivery/resent_publishes.h"
 
@@ -27,14 +28,19 @@ struct Enqueued {
     bool is_in(const Queue* queue) const {
         return std::ranges::find(rejected_by, queue) == rejected_by.end();
     }
-    /// Judges a publish that has no queues elsewhere. One that gets no confirm and is not mandatory
-    /// may reach no queue, so that does not fail its transaction.
-    bool fails(const Publish& command) const {
+    /// Judges a publish that has no queues elsewhere.
+    bool fails(bool needs_queue) const {
         return acceptance == Acceptance::refused ||
-               (acceptance == Acceptance::passed_over &&
-                (command.mandatory || command.publish_seqno != 0));
+               (acceptance == Acceptance::passed_over && needs_queue);
     }
 };
+
+/// Returns true if the publish fails when all its queues pass it over. Any other publish counts as
+/// unroutable then, as it would just after the deletion of these queues.
+inline bool needs_queue(const SessionState& session, const Route& route, const Publish& command) {
+    return command.mandatory || route.has_alternate || session.traits.confirm_needs_route ||
+           needs_live_queue(*command.message);
+}
 
 /// Returns true if there are queues, and all of them are being deleted as empty.
 inline bool all_stay_empty(std::span<Queue* const> queues) {

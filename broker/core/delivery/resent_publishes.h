@@ -17,8 +17,8 @@ namespace lvt::broker {
 /// Says how the queues of one shard or node have answered a publish.
 enum class Acceptance : std::uint8_t {
     taken,
-    /// All are deleted, are being deleted as empty, or are full queues of subscribers. The publish
-    /// fails unless a queue elsewhere takes it.
+    /// All are deleted, are being deleted as empty, or are full queues of subscribers. A publish
+    /// that needs a queue fails unless one elsewhere takes it.
     passed_over,
     /// The publish fails.
     refused,
@@ -37,6 +37,12 @@ struct PublishMark {
 void mark_publish(CoreContext& core, const Route& route, MessagePtr& message);
 /// Returns an empty mark for any other message.
 PublishMark mark_of(const Message& message);
+/// Returns true if the publisher keeps the message until a queue has it. A transient queue that has
+/// died with its node does not count.
+inline bool needs_live_queue(const Message& message) {
+    return message.provenance() == Provenance::moved ||
+           (message.hides_bcc() && mark_of(message).needs_one_taker);
+}
 
 bool is_subscriber_queue(const QueueEntry& queue);
 

@@ -92,8 +92,7 @@ bool Publishing::publish_to(
     if (core_.any_traced) tracer_.on_published(channel, message, route);
     const bool replied = (route.empty() || command.more_keys) && replies_.deliver(channel, command);
     if (route.empty()) {
-        // A redrive deletes its original at the confirm, and its destination has just been deleted.
-        if (is_redriven(*channel.session, message))
+        if (channel.session->traits.confirm_needs_route)
             return nack_publish(core_, channel, command.publish_seqno), false;
         if (!replied) count_unroutable(channel, command.mandatory);
         if (command.mandatory && !replied) {
@@ -122,12 +121,14 @@ bool Publishing::enqueue_routed(
         return remote_publishes_.publish(route, channel, command, transaction);
     if (!core_.freed_ids.empty()) [[unlikely]]
         (void)takes_freed_id(core_, route, command.message);
+    // On a single node, only the full queues of subscribers pass a message over.
+    const bool is_needed = !core_.clustered() || needs_queue(*channel.session, route, command);
     const Enqueued enqueued =
         enqueuer_.enqueue(route.queues, std::move(command.message), Origin::publisher);
     if (enqueued.stored) channel.last_ticket = core_.commits.ticket();
     if (enqueued.rejected) [[unlikely]]
         dead_letters_.add_rejected(enqueued);
-    if (enqueued.fails(command)) [[unlikely]] {
+    if (enqueued.fails(is_needed)) [[unlikely]] {
         if (command.publish_seqno) nack_publish(core_, channel, command.publish_seqno);
         return false;
     }
@@ -143,7 +144,7 @@ bool Publishing::enqueue_routed(
     if (send.message) {
         const ByteView exchange = send.message->exchange();
         Queue* const target = exchange.empty() ? &queue : delay_queue_beside(queue.entry, exchange);
-        if (!target || target->stays_empty)
+        if (!target || queue.stays_empty)
             return nack_publish(core_, channel, command.publish_seqno);
         const Route route{{target}, {}, nullptr, false};
         Publish publish{command.session, command.channel, false, 0, std::move(send.message), {}};

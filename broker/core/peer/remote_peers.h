@@ -31,9 +31,12 @@ struct RemoteWait {
     std::size_t awaited = 0;
     /// Of a publish: a queue refused it, or its node is gone.
     bool refused = false;
-    /// So many parts have not passed the message over. It is 0 unless the message is a moved one, or
-    /// has PublishMark::needs_one_taker.
+    /// So many parts have not passed the message over. It is 0 unless the publish needs a queue.
     std::size_t takers = 0;
+    /// A part whose transient queues have died with their node counts as passed over.
+    bool needs_live_queue = false;
+    /// If this waits for one publish of a transaction, its outcome is one of these answers.
+    std::shared_ptr<RemoteWait> transaction;
     /// What happens then, when its ticket is durable too. Nothing where nobody cares any more.
     std::optional<Waiter> then;
 };
@@ -90,6 +93,8 @@ struct AwaitedPublish {
     struct Run {
         ChannelKey channel;
         Waiter::ConfirmRun seqnos;
+        /// These publishes fail if their queues pass them over.
+        bool needs_queue = false;
     };
     std::variant<Run, RemoteWaitPtr, RemoteMove> what;
     /// The publishes go only to exclusive or non-durable queues, which end with the node.

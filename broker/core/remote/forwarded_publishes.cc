@@ -38,11 +38,14 @@ bool is_deleted(const Topology& topology, storage::QueueUid uid) {
 }
 
 /// A message for a deleted queue counts as deleted with it, which cannot be true of an empty queue.
-bool is_for_queue_deleted_as_empty(
+bool is_for_queues_deleted_as_empty(
     const CoreContext& core, const std::vector<storage::QueueUid>& uids) {
-    return uids.size() == 1 && !core.deleted_as_empty.empty() &&
-           is_deleted(core.topology, uids.front()) && core.topology.supports(FeatureLevel::v0_5) &&
-           std::ranges::find(core.deleted_as_empty, uids.front()) != core.deleted_as_empty.end();
+    const auto& emptied = core.deleted_as_empty;
+    return !emptied.empty() && core.topology.supports(FeatureLevel::v0_5) &&
+           std::ranges::all_of(uids, [&](storage::QueueUid uid) {
+               return is_deleted(core.topology, uid) &&
+                      std::ranges::find(emptied, uid) != emptied.end();
+           });
 }
 
 /// The mover of such a message must keep its original, unless a queue elsewhere takes the copy.
@@ -57,7 +60,7 @@ bool is_moved_to_deleted_queues(
 ForwardedPublishes::Published ForwardedPublishes::publish(
     const std::vector<storage::QueueUid>& uids, const MessagePtr& published) {
     if (is_moved_to_deleted_queues(core_.topology, uids, *published) ||
-        is_for_queue_deleted_as_empty(core_, uids))
+        is_for_queues_deleted_as_empty(core_, uids))
         return {Acceptance::passed_over};
     std::vector<Queue*> queues = std::exchange(queues_, {});
     // A queue that this node does not know yet, or does not lead, counts as rejecting the message.

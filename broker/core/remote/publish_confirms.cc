@@ -28,28 +28,29 @@ std::optional<AwaitedPublish::Run> take_out(RemoteNode& peer, std::uint64_t numb
     auto* const run = is_there ? std::get_if<AwaitedPublish::Run>(&found->what) : nullptr;
     if (!run || found->number - number > run->seqnos.last - run->seqnos.first) return std::nullopt;
     const ChannelKey key = run->channel;
+    const bool needs_queue = run->needs_queue;
     const bool is_transient = found->is_transient;
     const std::uint64_t seqno = run->seqnos.last - (found->number - number);
     const Waiter::ConfirmRun before{run->seqnos.first, seqno - 1};
     run->seqnos.first = seqno + 1;
     if (run->seqnos.first > run->seqnos.last) found = peer.awaited.erase(found);
     if (before.first <= before.last)
-        peer.awaited.insert(found, {number - 1, AwaitedPublish::Run{key, before}, is_transient});
-    return AwaitedPublish::Run{key, {seqno, seqno}};
+        peer.awaited.insert(
+            found, {number - 1, AwaitedPublish::Run{key, before, needs_queue}, is_transient});
+    return AwaitedPublish::Run{key, {seqno, seqno}, needs_queue};
 }
 
-/// Counts a part that has passed the message over. Returns true if another part may have taken it.
-bool has_other_taker(const Topology& topology, RemoteWait& wait) {
-    // A message needs no taker if they are not counted, unless an earlier version prevents that.
-    return wait.takers > 0 ? --wait.takers > 0 : topology.supports(FeatureLevel::v0_5);
-}
+/// Counts a part that has passed the message over. Returns true if that fails the publish.
+bool loses_last_taker(RemoteWait& wait) { return wait.takers > 0 && --wait.takers == 0; }
 
 }  // namespace
 
 void PublishConfirms::answered(const RemoteWaitPtr& wait, bool refused) {
     ASSERT(wait->awaited > 0);
     wait->refused |= refused;
-    if (--wait->awaited > 0 || !wait->then) return;
+    if (--wait->awaited > 0) return;
+    if (wait->transaction) return answered(wait->transaction, wait->refused);
+    if (!wait->then) return;
     Waiter then = *std::exchange(wait->then, std::nullopt);
     if (std::holds_alternative<Waiter::HeldReply>(then.action)) {
         // The acknowledgements of an internal session are not kept for the next leader.
@@ -117,11 +118,13 @@ Result<void> PublishConfirms::handle(RemoteNode& peer, PeerRefused& item) {
 
 Result<void> PublishConfirms::handle(RemoteNode& peer, PeerPassedOver& item) {
     const auto found = awaited_at(peer, item.number);
-    if (found != peer.awaited.end() && found->number == item.number &&
-        std::holds_alternative<RemoteWaitPtr>(found->what)) {
-        found->is_passed_over = true;
+    if (found == peer.awaited.end()) return {};
+    if (std::holds_alternative<RemoteWaitPtr>(found->what)) {
+        found->is_passed_over |= found->number == item.number;
         return {};
     }
+    const auto* const run = std::get_if<AwaitedPublish::Run>(&found->what);
+    if (run && !run->needs_queue) return {};
     // A publish without a RemoteWait has no other part.
     PeerRefused refusal{item.number};
     return handle(peer, refusal);
@@ -129,9 +132,9 @@ Result<void> PublishConfirms::handle(RemoteNode& peer, PeerPassedOver& item) {
 
 void PublishConfirms::finish_publish(AwaitedPublish& done, bool lost) {
     if (const auto* const run = std::get_if<AwaitedPublish::Run>(&done.what))
-        send(run->channel, run->seqnos, lost || done.is_passed_over);
+        send(run->channel, run->seqnos, lost || (done.is_passed_over && run->needs_queue));
     else if (const auto* const wait = std::get_if<RemoteWaitPtr>(&done.what))
-        answered(*wait, lost || (done.is_passed_over && !has_other_taker(core_.topology, **wait)));
+        answered(*wait, lost || (done.is_passed_over && loses_last_taker(**wait)));
     else
         mover_.finish_move(std::get<RemoteMove>(done.what));
 }
@@ -190,7 +193,7 @@ void PublishConfirms::lose_publishes(RemoteNode& peer) {
 
 void PublishConfirms::miss_transient(cluster::NodeId node, AwaitedPublish publish) {
     if (const auto* const wait = std::get_if<RemoteWaitPtr>(&publish.what))
-        publish.is_passed_over |= (*wait)->takers > 0;
+        publish.is_passed_over |= (*wait)->needs_live_queue;
     Outage& outage = outages_[node];
     if (outage.has_exited || core_.now.monotonic >= outage.deleted_by)
         return finish_publish(publish, !outage.has_exited);

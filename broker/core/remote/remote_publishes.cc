@@ -26,6 +26,44 @@ namespace lvt::broker {
 
 using amqp::ReplyCode;
 
+namespace {
+
+/// Returns a wait whose outcome is one of the answers that the transaction needs.
+RemoteWaitPtr part_of(const RemoteWaitPtr& transaction) {
+    auto wait = std::make_shared<RemoteWait>();
+    wait->transaction = transaction;
+    ++transaction->awaited;
+    return wait;
+}
+
+/// Makes the publish fail if so many of its parts pass the message over.
+void count_takers(
+    const Topology& topology, RemoteWait& wait, const Message& message, std::size_t takers) {
+    // A node of version 0.4.0 answers for a deleted queue as if it had taken the message.
+    const bool is_exact = topology.supports(FeatureLevel::v0_5);
+    wait.takers = is_exact ? takers : 1;
+    wait.needs_live_queue = is_exact && needs_live_queue(message);
+}
+
+/// Confirms the publish when the node answers the last publish that was sent to it.
+void confirm_across(RemoteNode& peer, const AwaitedPublish::Run& confirm, bool is_transient) {
+    if (!peer.awaited.empty()) {
+        AwaitedPublish& last = peer.awaited.back();
+        auto* const run = std::get_if<AwaitedPublish::Run>(&last.what);
+        if (run && last.number + 1 == peer.published &&
+            run->seqnos.last + 1 == confirm.seqnos.first &&
+            run->channel.incarnation == confirm.channel.incarnation &&
+            run->needs_queue == confirm.needs_queue && last.is_transient == is_transient) {
+            last.number = peer.published;
+            run->seqnos.last = confirm.seqnos.last;
+            return;
+        }
+    }
+    peer.awaited.push_back({peer.published, confirm, is_transient});
+}
+
+}  // namespace
+
 /// The destinations of one publish, apart from queues that only this node has.
 struct RemotePublishes::Parts {
     // Most publishes have one destination, and need no memory for these lists.
@@ -57,6 +95,8 @@ struct RemotePublishes::Parts {
     MessagePtr message;
     /// A confirm or tx.commit-ok waits for the publish.
     bool is_awaited = false;
+    /// The publish fails if all its queues pass it over.
+    bool needs_queue = false;
     /// See Publishing::import_message.
     bool is_import = false;
     bool is_redrive = false;
@@ -83,6 +123,7 @@ struct RemotePublishes::Parts {
 bool RemotePublishes::publish(
     const Route& route, ChannelState& channel, Publish& command, const RemoteWaitPtr* transaction) {
     Parts parts;
+    parts.needs_queue = needs_queue(*channel.session, route, command);
     parts.message = std::move(command.message);
     parts.is_awaited = command.publish_seqno || transaction;
     parts.is_import = channel.session->moves_in();
@@ -95,8 +136,7 @@ bool RemotePublishes::publish(
     const Enqueued enqueued =
         enqueuer_.enqueue(route.queues, MessagePtr(message), Origin::publisher);
     if (enqueued.stored) channel.last_ticket = core_.commits.ticket();
-    parts.refused = route.elsewhere.empty() ? enqueued.fails(command)
-                                            : enqueued.acceptance == Acceptance::refused;
+    parts.refused = enqueued.acceptance == Acceptance::refused;
     const bool stored = add_here(parts, route, enqueued);
     for (const QueueEntry* const queue : route.elsewhere) add_elsewhere(parts, channel, *queue);
     const bool reached = !route.queues.empty() || !parts.peers.empty();
@@ -104,18 +144,20 @@ bool RemotePublishes::publish(
     // A message that has missed only transient queues is not lost if those have died.
     const bool may_be_dead = !reached && !parts.refused && !parts.is_import;
     const std::size_t count = parts.count();
-    const std::size_t takers = count + (parts.is_taken_here ? 1 : 0);
+    const std::size_t places = count + (parts.is_taken_here ? 1 : 0);
+    const bool is_passed_over = parts.needs_queue && enqueued.acceptance == Acceptance::passed_over;
+    const std::size_t takers = is_passed_over ? count - parts.led_here.size() : places;
     const bool refused = parts.refused || (takers == 0 && !may_be_dead);
     const std::uint64_t seqno = transaction ? 0 : command.publish_seqno;
     RemoteWaitPtr wait = transaction ? *transaction : nullptr;
-    // A node of version 0.4.0 answers for a deleted queue as if it had taken the message.
-    const bool is_moved_to_several = takers > 1 && message->provenance() == Provenance::moved &&
-                                     core_.topology.supports(FeatureLevel::v0_5);
-    const bool needs_one_taker =
-        is_moved_to_several || (message->hides_bcc() && mark_of(*message).needs_one_taker);
-    if (seqno && !refused && count > 0 && (takers > 1 || needs_one_taker)) {
-        wait = confirm_when_all(channel, seqno, stored);
-        if (needs_one_taker) wait->takers = takers;
+    // A run of confirms can wait for only one part, and a transaction does not tell its publishes
+    // apart.
+    const bool has_own_wait = transaction
+                                  ? parts.needs_queue
+                                  : seqno && (places > 1 || mark_of(*message).needs_one_taker);
+    if (has_own_wait && !refused && count > 0) {
+        wait = transaction ? part_of(*transaction) : confirm_when_all(channel, seqno, stored);
+        if (parts.needs_queue) count_takers(core_.topology, *wait, *message, takers);
     }
     send_parts(parts, channel, wait, refused || wait ? 0 : seqno);
     if (may_be_dead && wait) {
@@ -196,6 +238,7 @@ void RemotePublishes::add_elsewhere(
 void RemotePublishes::send_parts(
     Parts& parts, ChannelState& channel, const RemoteWaitPtr& wait, std::uint64_t seqno) {
     const ChannelKey key = key_of(channel);
+    const AwaitedPublish::Run confirm{key, {seqno, seqno}, parts.needs_queue};
     const std::optional<ChannelKey> unconfirmed =
         parts.loss_ends_connection() ? std::optional(key) : std::nullopt;
     for (ShardPublish& publish : parts.led_here) {
@@ -205,7 +248,7 @@ void RemotePublishes::send_parts(
             ++wait->awaited;
             item.awaited = AwaitedPublish{0, wait};
         } else if (seqno) {
-            item.awaited = AwaitedPublish{0, AwaitedPublish::Run{key, {seqno, seqno}}};
+            item.awaited = AwaitedPublish{0, confirm};
         }
         retries_.keep_own(std::move(item));
     }
@@ -233,7 +276,7 @@ void RemotePublishes::send_parts(
             *peer,
             !has_own && takes_claims(*peer),
             stores && parts.loss_ends_connection());
-        if (seqno) confirm_across(channel, seqno, *peer, is_transient);
+        if (seqno) confirm_across(*peer, confirm, is_transient);
     }
 }
 
@@ -257,24 +300,6 @@ RemoteWaitPtr RemotePublishes::confirm_when_all(
         Waiter::ConfirmRun{seqno, seqno}};
     if (stored) core_.commits.request();
     return wait;
-}
-
-/// Confirms the publish when the node answers the last publish that was sent to it.
-void RemotePublishes::confirm_across(
-    const ChannelState& channel, std::uint64_t seqno, RemoteNode& peer, bool is_transient) const {
-    const ChannelKey key = key_of(channel);
-    if (!peer.awaited.empty()) {
-        AwaitedPublish& last = peer.awaited.back();
-        auto* const run = std::get_if<AwaitedPublish::Run>(&last.what);
-        if (run && last.number + 1 == peer.published && run->seqnos.last + 1 == seqno &&
-            run->channel.incarnation == key.incarnation && last.is_transient == is_transient) {
-            last.number = peer.published;
-            run->seqnos.last = seqno;
-            return;
-        }
-    }
-    peer.awaited.push_back(
-        {peer.published, AwaitedPublish::Run{key, {seqno, seqno}}, is_transient});
 }
 
 }  // namespace lvt::broker

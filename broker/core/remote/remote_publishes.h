@@ -51,9 +51,6 @@ private:
         Parts& parts, ChannelState& channel, const RemoteWaitPtr& wait, std::uint64_t seqno);
     void return_unreached(ChannelState& channel, const Publish& command, const MessagePtr& message);
     RemoteWaitPtr confirm_when_all(const ChannelState& channel, std::uint64_t seqno, bool stored);
-    void confirm_across(
-        const ChannelState& channel, std::uint64_t seqno, RemoteNode& peer,
-        bool is_transient) const;
 
     CoreContext& core_;
     Sessions& sessions_;

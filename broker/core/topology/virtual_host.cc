@@ -59,8 +59,12 @@ void VirtualHost::route(
         }
         const std::size_t before = destinations_.size();
         out.passed += from.match(message, more_keys, route_mark_, destinations_);
-        if (destinations_.size() != before) return;
+        if (from.arguments.empty() && from.policy.empty()) return;
         const auto alternate = from.alternate();
+        if (destinations_.size() != before) {
+            out.has_alternate |= alternate.has_value();
+            return;
+        }
         Exchange* const next = alternate ? find_exchange(*alternate) : nullptr;
         if (next) destinations_.push_back({nullptr, next});
     };

@@ -23,6 +23,8 @@ struct Route {
     bool cacheable = true;
     /// Exchanges and bindings that were looked at for it.
     std::size_t passed = 0;
+    /// An alternate exchange may get the message if these queues are deleted.
+    bool has_alternate = false;
 
     void add(QueueEntry& queue) {
         if (queue.here)
@@ -33,6 +35,7 @@ struct Route {
     void clear() {
         queues.clear();
         elsewhere.clear();
+        has_alternate = false;
     }
     std::size_t size() const { return queues.size() + elsewhere.size(); }
     bool empty() const { return size() == 0; }

@@ -23,6 +23,18 @@ protected:
         nodes.hold_metadata(0, false);
         pass(500);
     }
+    static void publish_mandatory(SimClient& publisher, ByteView exchange, ByteView key = "") {
+        publisher.publish(1, exchange, key, "needed", true, true);
+    }
+    void expect_mandatory_commit_to_fail(std::size_t node, ByteView exchange, ByteView key = "") {
+        SimClient& worker = nodes.client(node);
+        worker.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+        publish_mandatory(worker, "", "q");
+        publish_mandatory(worker, exchange, key);
+        worker.send(1, amqp::TxCommit{});
+        pass(50);
+        EXPECT_EQ(worker.expect<amqp::ChannelClose>().reply_code, 406);
+    }
     bool exists() {
         return nodes.node(2).core().topology().find_vhost("/")->find_queue("work") != nullptr;
     }
@@ -101,8 +113,8 @@ TEST_P(LateDeletionTest, AQueueThatWasDeletedAsEmptyRejectsWhatWasOnItsWayToItAl
     client.declare_queue(1, "other");
     for (const ByteView queue : {"work", "other"}) bind(client, queue, "amq.fanout");
     nodes.stall(1, 0);
-    publish_numbers(client, "work", 0, 1);
-    client.publish(1, "amq.fanout", "", "both");
+    publish_mandatory(client, "", "work");
+    publish_mandatory(client, "amq.fanout");
     pass(10);
     home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
     pass(100);
@@ -124,20 +136,57 @@ TEST_P(LateDeletionTest, AQueueThatIsBeingDeletedAsEmptyFailsOnlyWhatNeedsIt) {
         SimClient& publisher = nodes.client(node);
         confirm_mode(publisher);
         publisher.publish(1, "", "work", "alone");
+        publish_mandatory(publisher, "", "work");
+        publisher.publish(1, "", "work", "alone");
         pass(50);
-        publisher.expect<amqp::BasicNack>();
-        publisher.publish(1, "amq.fanout", "", "both");
+        const auto [acks, nacks] = confirms(publisher);
+        EXPECT_GT(acks, 0U);
+        EXPECT_EQ(nacks, 1U);
+        publish_mandatory(publisher, "amq.fanout");
         pass(50);
         publisher.expect<amqp::BasicAck>();
         SimClient& worker = nodes.client(node);
         worker.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
         worker.publish(1, "", "work", "alone");
-        worker.publish(1, "amq.fanout", "", "both");
+        publish_mandatory(worker, "amq.fanout");
         worker.send(1, amqp::TxCommit{});
         pass(50);
         worker.expect<amqp::TxCommitOk>();
+        expect_mandatory_commit_to_fail(node, "", "work");
     }
     EXPECT_EQ(rest("other").size(), 6U);
+}
+
+TEST_P(LateDeletionTest, AMandatoryPublishFailsIfItsQueuesAtAllNodesAreDeletedAsEmpty) {
+    home.declare_queue(1, "work");
+    client.declare_queue(1, "other");
+    for (const ByteView queue : {"work", "other"}) bind(client, queue, "amq.fanout");
+    for (const std::size_t node : {0, 1}) nodes.hold_metadata(node, true);
+    home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
+    client.send(1, amqp::QueueDelete{.queue = "other", .if_empty = true});
+    pass(10);
+    for (const std::size_t node : {0, 1, 2}) {
+        SimClient& publisher = nodes.client(node);
+        confirm_mode(publisher);
+        publish_mandatory(publisher, "amq.fanout");
+        pass(50);
+        publisher.expect<amqp::BasicNack>();
+        expect_mandatory_commit_to_fail(node, "amq.fanout");
+    }
+}
+
+TEST_P(LateDeletionTest, APublishFailsIfAnAlternateExchangeWouldGetItAfterTheDeletion) {
+    amqp::ExchangeDeclare exchange{.exchange = "jobs", .type = "fanout"};
+    exchange.arguments.add_string("alternate-exchange", "amq.fanout");
+    home.call<amqp::ExchangeDeclareOk>(1, exchange);
+    home.declare_queue(1, "work");
+    bind(home, "work", "jobs");
+    nodes.hold_metadata(0, true);
+    home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
+    pass(10);
+    client.publish(1, "jobs", "", "alone");
+    pass(50);
+    client.expect<amqp::BasicNack>();
 }
 
 TEST_P(LateDeletionTest, AQueueWhoseDeletionIsCancelledHasWhatWasConfirmedMeanwhile) {
