@@ -286,16 +286,21 @@ std::optional<ReservedMessage> Endpoint::find_reserved(
     const broker::QueueEntry* const queue =
         held ? parts_.core.topology().find_entry(held->queue) : nullptr;
     if (!queue || !queue->here) return std::nullopt;
-    const broker::MessageLease* const lease = queue->here->record.leases().find(held->entry.seq);
+    const broker::MessageLease* const stored = queue->here->record.leases().find(held->entry.seq);
+    broker::MessageLease lease = stored ? *stored : broker::MessageLease();
+    if (held->is_retry) {
+        // The end of a retry is stored late, or not at all.
+        const Time now = message_clock_.now();
+        const Milliseconds left = held->handed_out_at - parts_.core.elapsed(now);
+        lease.until_ms = static_cast<std::uint64_t>((now.wall + left).count());
+    }
     return ReservedMessage{
         held->queue,
         held->entry.seq,
         held->entry.delivery_count,
         held->entry.message->persistent(),
-        lease ? *lease : broker::MessageLease(),
+        lease,
         held->entry.message->charge()};
 }
-
-Bytes delay_exchange(ByteView queue) { return Bytes("sqs.delay.") + Bytes(queue); }
 
 }  // namespace lvt::sqs

@@ -174,7 +174,4 @@ private:
     Router router_;
 };
 
-/// Returns the name of the exchange that delays a queue's messages (DelaySeconds).
-[[nodiscard]] Bytes delay_exchange(ByteView queue);
-
 }  // namespace lvt::sqs

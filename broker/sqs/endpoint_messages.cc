@@ -51,7 +51,7 @@ ApiError too_many_ids(std::uint64_t bytes_max) {
 
 std::vector<amqp::Method> make_delay_exchange(const Bytes& queue) {
     amqp::ExchangeDeclare exchange;
-    exchange.exchange = delay_exchange(queue);
+    exchange.exchange = broker::delay_exchange(queue);
     exchange.type = "x-delayed-message";
     exchange.durable = true;
     exchange.arguments.add_string("x-delayed-type", "fanout");
@@ -66,7 +66,7 @@ std::vector<amqp::Method> make_delay_exchange(const Bytes& queue) {
 }
 
 bool has_delay_exchange(const broker::QueueEntry& queue) {
-    const Bytes name = delay_exchange(queue.name);
+    const Bytes name = broker::delay_exchange(queue.name);
     return std::any_of(queue.bound_from.begin(), queue.bound_from.end(), [&](const auto* one) {
         return one->name() == name;
     });
@@ -166,7 +166,7 @@ std::optional<ApiError> Endpoint::send_one(
                 "bytes.",
                 bytes_max)};
     const std::int64_t delay_s = delay_of(entry, settings, is_fifo(queue));
-    const Bytes exchange = delay_s > 0 ? delay_exchange(queue) : Bytes();
+    const Bytes exchange = delay_s > 0 ? broker::delay_exchange(queue) : Bytes();
     Envelope envelope;
     envelope.exchange = exchange;
     // The queue may have been declared over AMQP, which allows longer names than SQS.

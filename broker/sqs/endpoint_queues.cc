@@ -1,4 +1,5 @@
 // The endpoint's actions that create, list, change and delete queues.
+#include "broker/core/topology/delay_placement.h"
 #include "broker/core/topology/topology_errors.h"
 #include "broker/core/topology/virtual_host.h"
 #include "broker/session/amqp_call.h"
@@ -283,7 +284,7 @@ void Endpoint::carry_out(const Caller& caller, DeleteQueue& action, const Done& 
     amqp::QueueDelete queue;
     queue.queue = action.queue;
     amqp::ExchangeDelete delayed;
-    delayed.exchange = delay_exchange(action.queue);
+    delayed.exchange = broker::delay_exchange(action.queue);
     std::vector<amqp::Method> methods;
     methods.emplace_back(std::move(queue));
     methods.emplace_back(std::move(delayed));
@@ -316,7 +317,7 @@ void Endpoint::carry_out(const Caller& caller, PurgeQueue& action, const Done& d
     queue.queue = action.queue;
     // Deleting the exchange drops the delayed messages. The next delayed send declares it again.
     amqp::ExchangeDelete delayed;
-    delayed.exchange = delay_exchange(action.queue);
+    delayed.exchange = broker::delay_exchange(action.queue);
     std::vector<amqp::Method> methods;
     methods.emplace_back(std::move(queue));
     methods.emplace_back(std::move(delayed));
@@ -412,7 +413,7 @@ Bytes Endpoint::made_attribute(
     if (name == "CreatedTimestamp") return std::to_string(notes.created_s);
     if (name == "LastModifiedTimestamp") return std::to_string(notes.modified_s);
     if (name == "QueueArn") return arn_of(queue.name, caller.region);
-    const broker::Exchange* const delay = queue.vhost->find_exchange(delay_exchange(queue.name));
+    const auto* const delay = queue.vhost->find_exchange(broker::delay_exchange(queue.name));
     return std::to_string(delay ? delay->messages_delayed() : 0);
 }
 

@@ -1,9 +1,9 @@
 #include "broker/testkit/feature_gate.h"
 
+#include "broker/core/topology/delay_placement.h"
 #include "broker/core/topology/policy.h"
 #include "broker/core/topology/topology.h"
 #include "broker/core/topology/vhost_parameter.h"
-#include "broker/sqs/endpoint.h"
 
 #include <fmt/format.h>
 
@@ -62,7 +62,7 @@ Bytes FeatureGate::use_policy_key(ByteView key) const {
 Bytes FeatureGate::check(const broker::MetadataCommand& command) const {
     if (const auto* const exchange = std::get_if<broker::PutExchange>(&command)) {
         // The SQS endpoint delays its messages in exchanges of its own.
-        if (exchange->name.starts_with(sqs::delay_exchange({}))) return {};
+        if (exchange->name.starts_with(broker::delay_exchange({}))) return {};
         Bytes lack = use_exchange_type(exchange->type);
         const auto inner = exchange->arguments.find("x-delayed-type");
         if (!lack.empty() || !inner || exchange->type != "x-delayed-message") return lack;

@@ -4,6 +4,7 @@
 #include "broker/core/context/session_state.h"
 #include "broker/core/message/message_copy.h"
 #include "broker/core/message/reply_to.h"
+#include "broker/core/topology/delay_placement.h"
 #include "broker/core/topology/topology.h"
 #include "broker/core/topology/virtual_host.h"
 #include "broker/management/json/json_values.h"
@@ -118,7 +119,8 @@ json::object& Recorder::add(
     }
     if (message) {
         // Clients of SQS know nothing of the exchange that delays their messages.
-        const bool is_hidden = message->exchange() == sqs::delay_exchange(message->routing_key());
+        const bool is_hidden =
+            message->exchange() == broker::delay_exchange(message->routing_key());
         fields["exchange"] = json_text(is_hidden ? ByteView() : message->exchange());
         fields["routing_key"] = json_text(message->routing_key());
     }

@@ -64,7 +64,7 @@ bool QueueReset::drop_waiting(Queue& queue) {
         if (!reserved) continue;
         if (reserved->awaits()) return false;
         while (!reserved->empty()) {
-            const QueuedMessage entry = reserved->take_first();
+            const QueuedMessage entry = reserved->take_first().entry;
             queue.uncount_unacked(*entry.message);
             drop(entry);
         }

@@ -1,6 +1,5 @@
 #include "broker/core/delivery/hidden_messages.h"
 
-#include "broker/core/delivery/leases.h"
 #include "broker/core/topology/delay_placement.h"
 
 #include <algorithm>
@@ -9,33 +8,41 @@ namespace lvt::broker {
 
 namespace {
 
-/// A message that the endpoint holds without a running lease is not in flight.
-bool has_prepared_messages(const CoreContext& core, const Queue& queue) {
-    const auto now_ms = static_cast<std::uint64_t>(core.now.wall.count());
+/// Returns true if the SQS endpoint holds a message that is not in flight at a client.
+bool has_prepared_messages(const Queue& queue, Milliseconds elapsed) {
     bool found = false;
-    for (const Consumer* const consumer : queue.consumers.all()) {
-        if (!times_its_own_messages(core, *consumer)) continue;
-        consumer->unacked.for_each([&](const Unacked& one) {
-            const MessageLease* const lease = queue.record.leases().find(one.entry.seq);
-            found = found || !lease || lease->until_ms <= now_ms;
+    for (const Consumer& consumer : queue.leasing) {
+        consumer.unacked.for_each([&](const Unacked& one) {
+            found = found || one.is_retry || one.handed_out_at <= elapsed;
         });
     }
     return found;
 }
 
 bool has_delayed_messages(const QueueEntry& queue) {
-    return std::ranges::any_of(queue.bound_from, [&](const Exchange* exchange) {
-        if (exchange->messages_delayed() == 0) return false;
-        const auto near = exchange->arguments.find(kNearQueueArgument);
-        return near && near->string() == ByteView(queue.name);
-    });
+    const Exchange* const exchange = queue.vhost->find_exchange(delay_exchange(queue.name));
+    return exchange && exchange->messages_delayed() > 0 &&
+           std::ranges::find(queue.bound_from, exchange) != queue.bound_from.end();
 }
 
 }  // namespace
 
 bool has_hidden_messages(const CoreContext& core, const Queue& queue) {
-    return queue.has_waiting_messages() || has_prepared_messages(core, queue) ||
-           has_delayed_messages(queue.entry);
+    return queue.in_transit > 0 || (queue.held && queue.held->delayed_count() > 0) ||
+           (queue.pending_dead_letters && queue.pending_dead_letters->size() > 0) ||
+           has_prepared_messages(queue, core.elapsed()) || has_delayed_messages(queue.entry);
+}
+
+ReturningMessages returning_messages(const Queue& queue) {
+    ReturningMessages out;
+    const auto add = [&](const MessagePtr& message) {
+        ++out.count;
+        out.body_bytes += message->body().size();
+    };
+    if (queue.held) queue.held->for_each_message(add);
+    for (const Consumer& consumer : queue.leasing)
+        consumer.unacked.for_each([&](const Unacked& one) { add(one.entry.message); });
+    return out;
 }
 
 }  // namespace lvt::broker

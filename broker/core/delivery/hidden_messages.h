@@ -1,5 +1,5 @@
 // A queue can have messages that are neither ready nor held by a client. A deletion with if-empty
-// must not take them.
+// must not take them, and a move must leave room for them.
 #pragma once
 
 #include "broker/core/context/core_context.h"
@@ -7,8 +7,15 @@
 namespace lvt::broker {
 
 /// Returns true if the queue has retries, waiting dead letters, messages on their way to another
-/// queue, messages that the SQS endpoint has prepared for later receives, or delayed messages in an
-/// exchange that names it in x-delayed-near-queue.
+/// queue, messages that the SQS endpoint has prepared for later receives, or delayed SQS messages.
 bool has_hidden_messages(const CoreContext& core, const Queue& queue);
+
+struct ReturningMessages {
+    std::uint64_t count = 0;
+    std::uint64_t body_bytes = 0;
+};
+/// Measures the messages that become ready again by a timer: the retries, and all that the SQS
+/// endpoint or its clients hold. It visits each of them.
+ReturningMessages returning_messages(const Queue& queue);
 
 }  // namespace lvt::broker

@@ -9,11 +9,17 @@ namespace {
 /// One turn takes over at most this many messages.
 constexpr int kTakenAtOnce = 8192;
 
+/// Converts a deadline on a clock that shows `now` to CoreContext::elapsed(), unless it has passed.
+Milliseconds elapsed_at(const CoreContext& core, std::uint64_t until_ms, Milliseconds now) {
+    const Milliseconds end(static_cast<std::int64_t>(until_ms));
+    return core.elapsed() + std::max(end - now, Milliseconds(0));
+}
+
 }  // namespace
 
-bool times_its_own_messages(const CoreContext& core, const Consumer& consumer) {
+bool times_its_own_messages(const CoreContext& core, const ChannelState& channel) {
     // The only other internal sessions are the forwarded ones, which are in the last lane.
-    const SessionState& session = *consumer.channel->session;
+    const SessionState& session = *channel.session;
     return session.internal && session.lane + std::size_t{1} < core.output.effects.size();
 }
 
@@ -26,11 +32,12 @@ void lease(CoreContext& core, ChannelState& channel, const ChannelKey& key, cons
         if (!queue) continue;
         QueuedMessage& entry = unacked->entry;
         entry.delivery_count = one.receives;
-        if (!one.lease || !core.commits.keeps(*queue) || !entry.message->persistent()) continue;
-        core.commits.add_lease(*queue, entry, *one.lease, core.now.monotonic);
+        if (!one.lease) continue;
         // The consumer's ack timeout starts when the lease ends.
-        const Milliseconds end(static_cast<std::int64_t>(one.lease->until_ms));
-        unacked->handed_out_at = core.elapsed() + std::max(end - core.now.wall, Milliseconds(0));
+        unacked->handed_out_at = elapsed_at(core, one.lease->until_ms, core.now.wall);
+        unacked->is_retry = false;
+        if (!core.commits.keeps(*queue) || !entry.message->persistent()) continue;
+        core.commits.add_lease(*queue, entry, *one.lease, core.now.monotonic);
         any = true;
     }
     if (any) channel.last_ticket = core.commits.ticket();
@@ -43,11 +50,13 @@ void lease(CoreContext& core, ChannelState& channel, const ChannelKey& key, cons
 
 void take_held(CoreContext& core, ChannelState& channel, Queue* queue, const TakeHeld& command) {
     if (queue && queue->held) {
-        Consumer& holder = add_holder(core, channel, command.slot);
+        Consumer& holder = add_holder(core, channel, command.slot, *queue);
         for (int taken = 0; taken < kTakenAtOnce && !queue->held->empty(); ++taken) {
-            QueuedMessage entry = queue->held->take_first();
-            entry.delivered = true;
-            deliver_to_holder(core, holder, *queue, std::move(entry));
+            ReservedMessages::Taken first = queue->held->take_first();
+            first.entry.delivered = true;
+            Unacked& unacked = deliver_to_holder(core, holder, *queue, std::move(first.entry));
+            unacked.handed_out_at = elapsed_at(core, first.until_ms, core.clock.at(core.now));
+            unacked.is_retry = first.is_retry;
         }
         if (queue->held->empty()) queue->held.reset();
     }
@@ -56,10 +65,11 @@ void take_held(CoreContext& core, ChannelState& channel, Queue* queue, const Tak
             Confirm{command.session, command.channel, false, command.number, command.number});
 }
 
-Consumer& add_holder(CoreContext& core, ChannelState& channel, ConsumerSlot slot) {
+Consumer& add_holder(CoreContext& core, ChannelState& channel, ConsumerSlot slot, Queue& queue) {
     auto holder = std::make_unique<Consumer>(core.all_unacked);
     holder->channel = &channel;
     holder->slot = slot;
+    queue.leasing.push_back(*holder);
     holder->channel_credit = &channel.credit;
     holder->session_credit = &channel.session->delivery_credit;
     if (channel.consumers.size() <= slot) channel.consumers.resize(slot + 1);
@@ -67,7 +77,7 @@ Consumer& add_holder(CoreContext& core, ChannelState& channel, ConsumerSlot slot
     return *(channel.consumers[slot] = std::move(holder));
 }
 
-void deliver_to_holder(CoreContext& core, Consumer& holder, Queue& queue, QueuedMessage entry) {
+Unacked& deliver_to_holder(CoreContext& core, Consumer& holder, Queue& queue, QueuedMessage entry) {
     ChannelState& channel = *holder.channel;
     MessagePtr shown = as_seen(core.pool, entry.message);
     ConsumerRound::charge(holder, *shown);
@@ -83,6 +93,7 @@ void deliver_to_holder(CoreContext& core, Consumer& holder, Queue& queue, Queued
             holder.slot,
             index,
             std::move(shown)});
+    return *holder.unacked.find(index);
 }
 
 }  // namespace lvt::broker

@@ -8,17 +8,17 @@
 
 namespace lvt::broker {
 
-/// Returns true for a consumer of the SQS endpoint, which times its messages itself.
-bool times_its_own_messages(const CoreContext& core, const Consumer& consumer);
+/// Returns true for a channel of the SQS endpoint, which times its messages itself.
+bool times_its_own_messages(const CoreContext& core, const ChannelState& channel);
 
 void lease(CoreContext& core, ChannelState& channel, const ChannelKey& key, const Lease& command);
 /// Delivers leased messages to the SQS endpoint. `queue` is null if it is on another node. Requires
 /// that none of these messages is still being read from the store.
 void take_held(CoreContext& core, ChannelState& channel, Queue* queue, const TakeHeld& command);
 
-/// Puts a consumer that belongs to no queue into a free slot. It gets only what it is given below.
-Consumer& add_holder(CoreContext& core, ChannelState& channel, ConsumerSlot slot);
+/// Puts a consumer into a free slot. It gets only those messages of the queue that it is given below.
+Consumer& add_holder(CoreContext& core, ChannelState& channel, ConsumerSlot slot, Queue& queue);
 /// Requires that the queue counts the message as unacknowledged.
-void deliver_to_holder(CoreContext& core, Consumer& holder, Queue& queue, QueuedMessage entry);
+Unacked& deliver_to_holder(CoreContext& core, Consumer& holder, Queue& queue, QueuedMessage entry);
 
 }  // namespace lvt::broker

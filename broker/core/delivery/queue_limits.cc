@@ -3,7 +3,7 @@
 #include "broker/core/api/tables.h"
 #include "broker/core/context/ignored_deduplication.h"
 #include "broker/core/delivery/deduplication.h"
-#include "broker/core/delivery/leases.h"
+#include "broker/core/delivery/hidden_messages.h"
 #include "broker/core/delivery/resent_publishes.h"
 #include "broker/core/message/death_headers.h"
 #include "broker/core/message/delay.h"
@@ -328,17 +328,14 @@ bool QueueLimits::end_turn(Queue& queue) {
 }
 
 bool QueueLimits::overflows_later(const Queue& queue, const Message& message) const {
-    if (queue.refuses_when_full) return false;
-    // An endpoint that has stopped consuming still holds its messages in flight, which have leases.
-    std::uint64_t returning = queue.record.leases().all().size();
-    if (queue.held) returning += queue.held->size();
-    for (const Consumer* const consumer : queue.consumers.all())
-        if (times_its_own_messages(core_, *consumer)) returning += consumer->unacked.count();
-    // These counts overlap, and some leases have ended.
-    returning = std::min<std::uint64_t>(returning, queue.unacked);
-    // Only the size of all unacknowledged messages is known.
-    const std::uint64_t bytes = queue.unacked_body_bytes + message.body().size();
-    return returning > 0 && over_length(queue, returning + 1, bytes);
+    const std::uint64_t bytes = message.body().size();
+    // The unacknowledged messages include all that return, and are cheaper to measure.
+    if (queue.refuses_when_full ||
+        !over_length(queue, queue.unacked + 1, queue.unacked_body_bytes + bytes))
+        return false;
+    const ReturningMessages returning = returning_messages(queue);
+    return returning.count > 0 &&
+           over_length(queue, returning.count + 1, returning.body_bytes + bytes);
 }
 
 bool QueueLimits::has_room_for(const Queue& queue, const Message& message) const {

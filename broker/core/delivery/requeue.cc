@@ -119,7 +119,9 @@ void Requeue::return_all(
     ChannelState& channel, UnackedList& list, DeliveryIndex encoded, std::size_t most) {
     const DeliveryIndex end = list.end_of_first(most);
     const DeliveryIndex sent = std::min(encoded, end);
-    requeue_range(list, {0, sent}, ReturnedBy::loss, [&](Queue&, Unacked& unacked) {
+    // The end of the SQS endpoint's channel is no failure of a client, whose lease stays stored.
+    const auto by = times_its_own_messages(core_, channel) ? ReturnedBy::broker : ReturnedBy::loss;
+    requeue_range(list, {0, sent}, by, [&](Queue&, Unacked& unacked) {
         if (counts_as_failed(channel, unacked)) ++unacked.entry.return_count;
     });
     requeue_range(list, {sent, end}, ReturnedBy::broker, [&](Queue& queue, Unacked& unacked) {
@@ -169,7 +171,7 @@ std::optional<Milliseconds> Requeue::requeue_overdue(Queue& queue, Milliseconds 
     std::optional<Milliseconds> next;
     std::vector<QueuedMessage> overdue;
     for (Consumer* const consumer : queue.consumers.all()) {
-        const bool is_leasing = times_its_own_messages(core_, *consumer);
+        const bool is_leasing = times_its_own_messages(core_, *consumer->channel);
         if (is_leasing && !queue.entry.settings.consumer_timeout_ms) continue;
         UnackedList& list = consumer->unacked;
         const bool closes = core_.options.features.timeout_closes_channel && !is_leasing;

@@ -27,6 +27,12 @@ constexpr Milliseconds kBehindFor{20};
     append_to_runs(open.runs_of(outcome), queue.uid, entry.seq);
 }
 
+/// Requeues a message that has waited for its retry at the SQS endpoint, without a second delay.
+[[gnu::noinline]] void end_retry(Requeue& requeue, Queue& queue, QueuedMessage entry) {
+    queue.uncount_unacked(*entry.message);
+    requeue.requeue(queue, {std::move(entry)}, ReturnedBy::broker);
+}
+
 }  // namespace
 
 [[gnu::flatten]] void Settlement::settle(ChannelState& channel, const Settle& command) {
@@ -61,7 +67,9 @@ constexpr Milliseconds kBehindFor{20};
         if (!queue) return;
         if (queue->entry.replicated && command.outcome != Outcome::requeue) [[unlikely]]
             keep_outcome(core_, channel, *queue, unacked.entry, command.outcome);
-        if (command.outcome == Outcome::requeue) {
+        if (command.outcome == Outcome::requeue && unacked.is_retry) {
+            end_retry(requeue_, *queue, std::move(unacked.entry));
+        } else if (command.outcome == Outcome::requeue) {
             ++unacked.entry.return_count;
             queue->uncount_unacked(*unacked.entry.message);
             returned.push_back(std::move(unacked.entry));

@@ -105,7 +105,7 @@ void MessagePicker::deliver_wanted(
         queue.count_unacked(*entry->message);
         count_consumed(queue, channel, false, entry->delivered);
         ++entry->delivery_count;
-        if (!holder) holder = &add_holder(core_, channel, command.slot);
+        if (!holder) holder = &add_holder(core_, channel, command.slot, queue);
         deliver_to_holder(core_, *holder, queue, std::move(*entry));
         --search.count_max;
     }

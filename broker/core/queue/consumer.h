@@ -39,11 +39,13 @@ struct Unacked {
     DeliveryIndex index = 0;
     /// Counts the hand-outs of the channel: tells what was later.
     std::uint64_t ordinal = 0;
-    /// This is a time of CoreContext::elapsed().
+    /// This is a time of CoreContext::elapsed(). A lease moves it to the end of that lease.
     Milliseconds handed_out_at{0};
     /// `delivered` as it was before this hand-out, for taking it back.
     bool was_delivered = false;
     bool settled = true;
+    /// The SQS endpoint has taken over the message's wait for a delayed retry. No client has it.
+    bool is_retry = false;
 };
 
 /// The hand-outs of one (channel, slot), by DeliveryIndex. Its memory follows what is in hand, not how far apart it lies.
@@ -187,6 +189,9 @@ enum class ConsumerState : std::uint8_t {
 };
 
 struct Consumer {
+    using Link = boost::intrusive::list_member_hook<
+        boost::intrusive::link_mode<boost::intrusive::auto_unlink>>;
+
     /// `all_unacked`: see there.
     explicit Consumer(Credit& all_unacked)
         : all_unacked(&all_unacked), unacked(&all_unacked.used) {}
@@ -223,8 +228,9 @@ struct Consumer {
     /// This is its place among its queue's consumers, unless it is cancelled.
     std::list<Consumer*>::iterator place;
     /// This links it into its queue's round while it is active.
-    boost::intrusive::list_member_hook<boost::intrusive::link_mode<boost::intrusive::auto_unlink>>
-        round_link;
+    Link round_link;
+    /// This links a consumer of the SQS endpoint into Queue::leasing.
+    Link leasing_link;
     /// Which of the core's hand-outs was its last one.
     std::uint64_t served_at = 0;
     /// The credit that it is parked on, if any.

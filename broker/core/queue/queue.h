@@ -133,11 +133,6 @@ struct Queue {
     bool is_stopped() const {
         return has_damaged_page || (damaged_at == order.cold().from && is_damaged());
     }
-    /// Returns true if it has messages that are neither ready nor held by a client.
-    bool has_waiting_messages() const {
-        return in_transit > 0 || (held && !held->empty()) ||
-               (pending_dead_letters && pending_dead_letters->size() > 0);
-    }
     void count_unacked(const Message& message) {
         ++unacked;
         unacked_body_bytes += message.body().size();
@@ -156,6 +151,11 @@ struct Queue {
     QueueChanges changes;
     QueueOrder order;
     ConsumerRound consumers;
+    /// These are the consumers of the SQS endpoint. A cancelled one stays, with its messages.
+    boost::intrusive::list<
+        Consumer, boost::intrusive::member_hook<Consumer, Consumer::Link, &Consumer::leasing_link>,
+        boost::intrusive::constant_time_size<false>>
+        leasing;
 
     PersistentMessages persistents;
     StoredMessages stored;

@@ -76,11 +76,11 @@ std::vector<QueuedMessage> ReservedMessages::take_due(std::uint64_t now_ms) {
     return out;
 }
 
-QueuedMessage ReservedMessages::take_first() {
+ReservedMessages::Taken ReservedMessages::take_first() {
     auto& [until, entry] = messages_.begin()->second;
     ends_.erase({until, entry.seq});
-    delayed_.erase(entry.seq);
-    QueuedMessage out = std::move(entry);
+    const bool is_retry = delayed_.erase(entry.seq) > 0;
+    Taken out{std::move(entry), until, is_retry};
     messages_.erase(messages_.begin());
     return out;
 }

@@ -56,8 +56,13 @@ public:
     std::optional<std::uint64_t> next_end() const {
         return ends_.empty() ? std::nullopt : std::optional(ends_.begin()->first);
     }
+    struct Taken {
+        QueuedMessage entry;
+        std::uint64_t until_ms = 0;
+        bool is_retry = false;
+    };
     /// Takes out the message with the lowest seq. Requires !awaits() and !empty().
-    QueuedMessage take_first();
+    Taken take_first();
     /// Calls visit(MessagePtr&), which may replace the message with a copy.
     template <class Visit>
     void for_each_message(Visit&& visit) {

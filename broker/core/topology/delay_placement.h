@@ -12,6 +12,9 @@ namespace lvt::broker {
 /// that becomes due then reaches that queue within one log.
 inline constexpr ByteView kNearQueueArgument = "x-delayed-near-queue";
 
+/// Returns the name of the exchange in which a queue's delayed SQS messages are stored.
+inline Bytes delay_exchange(ByteView queue) { return Bytes("sqs.delay.") + Bytes(queue); }
+
 /// Returns the command that gives a new exchange its replicated delay queue. Returns nothing if
 /// the exchange does not delay messages, or if the cluster does not replicate them.
 std::optional<PutDelayQueue> place_delay_queue(

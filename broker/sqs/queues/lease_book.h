@@ -29,6 +29,8 @@ struct Lease {
     std::uint64_t bytes = 0;
     /// In a standard queue, this is the secret of the message's previous receipt handle, or 0.
     std::uint64_t previous_secret = 0;
+    /// A client has a transient message. The core learns of that lease, but does not store it.
+    bool is_transient = false;
 };
 
 /// A receipt handle, whose text is 48 hexadecimal digits. For a durable lease, the parts are the

@@ -175,7 +175,9 @@ std::optional<ReservedMessage> LeasedQueue::find_reserved(const broker::Deliver&
 Receipt LeasedQueue::add_lease(
     Lease lease, const std::optional<ReservedMessage>& known, Time time) {
     if (!known || !known->persistent) {
+        lease.is_transient = known.has_value();
         const Receipt receipt = leases_.add(lease);
+        note(receipt, lease, wall_ms(lease.until, time));
         arm();
         return receipt;
     }
@@ -217,7 +219,9 @@ void LeasedQueue::extend(const Receipt& receipt, Milliseconds until) {
     arm();
 }
 
-void LeasedQueue::resume_lease(const Receipt& receipt, const Lease& lease) {
+void LeasedQueue::resume_lease(const Receipt& receipt, Lease lease) {
+    const auto known = tools_.find_reserved(channel(), lease.slot, lease.index);
+    lease.is_transient = known && !known->persistent;
     insert(receipt, lease);
     note(receipt, lease, wall_ms(lease.until, tools_.clock.now()));
     send_notes();
@@ -295,7 +299,7 @@ std::uint64_t LeasedQueue::id_seed_of(const std::optional<ReservedMessage>& know
 }
 
 void LeasedQueue::note(const Receipt& receipt, const Lease& lease, std::uint64_t until_ms) {
-    if (receipt.is_in_memory()) return;
+    if (receipt.is_in_memory() && !lease.is_transient) return;
     notes_.reserve(kBatchMax);
     notes_.push_back(
         {lease.slot, lease.index, lease.receives, broker::MessageLease{until_ms, receipt.secret}});

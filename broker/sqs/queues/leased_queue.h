@@ -181,7 +181,7 @@ protected:
     std::optional<Lease> take_lease(const broker::Deliver& deliver);
     void extend(const Receipt& receipt, Milliseconds until);
     /// Makes an expired receipt a lease again.
-    void resume_lease(const Receipt& receipt, const Lease& lease);
+    void resume_lease(const Receipt& receipt, Lease lease);
     /// Starts to move the message to the dead-letter queue if `lease.receives` has reached the
     /// limit. The message stays leased until it has arrived. Returns false if no move starts.
     bool dead_letter(const Receive& call, const ReceivedMessage& delivery, Lease lease);

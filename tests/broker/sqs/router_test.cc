@@ -210,8 +210,6 @@ TEST_F(RouterTest, IfEmptyCountsDelayedAndPreparedMessagesButNotThoseInFlight) {
     remove(1, "q.fifo", receive(1, "q.fifo").at(0));
     EXPECT_FALSE(remove_if_empty("q.fifo"));
     ASSERT_EQ(bodies(receive(1, "q.fifo")), "b");
-    // The lease reaches the queue's record a moment after the reply.
-    cluster_.advance(200ms);
     EXPECT_TRUE(remove_if_empty("q.fifo"));
 }
 
