@@ -244,6 +244,8 @@ void Administration::purge(Purge purge) {
     if (queue->stream)
         return answer(
             id, {AdminOutcome::invalid, not_for_streams("queue.purge", queue->entry).text, 0});
+    if (const auto purgeable = check_purgeable(*queue); purgeable.has_error())
+        return answer(id, {AdminOutcome::invalid, purgeable.error().text, 0});
     // A purge that ran after its operator has given up would take newer messages.
     if (purge.deadline <= core_.now.monotonic)
         return answer(id, {AdminOutcome::invalid, "the queue is still being loaded", 0});

@@ -259,7 +259,6 @@ std::uint64_t Dispatcher::purge(Queue& queue) {
     paging_.drop_pages(queue);
     queue.loading.reset();
     queue.has_damaged_page = false;
-    if (queue.held) queue.held->pass(queue.order.next_seq());
     // The queue's next run resumes the channels that waited for a dropped page.
     if (!queue.waiting_gets.empty()) note_behind(queue, true);
     if (queue.duplicates) forget_ids(core_, queue);

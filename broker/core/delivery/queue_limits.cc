@@ -116,6 +116,19 @@ bool must_delay_purge(const Queue& queue, Milliseconds now) {
     return awaits_claims(queue, now) || awaits_held(queue);
 }
 
+amqp::AmqpResult<void> check_purgeable(const Queue& queue) {
+    if (!queue.held || !queue.held->awaits() || !queue.is_damaged()) return {};
+    return amqp::AmqpError{
+        amqp::ReplyCode::precondition_failed,
+        fmt::format(
+            "queue '{}' in vhost '{}' is damaged, and a purge would also remove messages that are "
+            "not ready: {} first",
+            queue.entry.name,
+            queue.entry.vhost->name(),
+            queue.has_damaged_page ? "restart its node"
+                                   : "run 'leveret ctl discard_damaged_messages'")};
+}
+
 bool QueueLimits::awaits_transit(const Queue& queue) const {
     if (outruns_journal(core_, queue)) return true;
     // A consumer must not wait, or get an expired message, because another node is slow.

@@ -19,6 +19,8 @@ bool awaits_claims(const Queue& queue, Milliseconds now);
 /// Returns whether a purge would take messages that only look ready, because the queue awaits
 /// claims or has not read its retries and waiting dead letters since a start.
 bool must_delay_purge(const Queue& queue, Milliseconds now);
+/// Fails if damage keeps the queue from reading such messages, so that waiting would not help.
+amqp::AmqpResult<void> check_purgeable(const Queue& queue);
 
 class QueueLimits {
 public:

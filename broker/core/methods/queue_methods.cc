@@ -350,6 +350,7 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueuePurge& method) {
     if ((*found)->is_stream) return not_for_streams("queue.purge", **found);
     if (!(*found)->here) return remote_.purge(channel, **found, method.no_wait);
     Queue& queue = *(*found)->here;
+    LVT_TRY(check_purgeable(queue));
     if (must_delay_purge(queue, core_.now.monotonic)) {
         // A connection that ends cannot wait, and must not take the messages that only look ready.
         if (sessions_.is_draining())

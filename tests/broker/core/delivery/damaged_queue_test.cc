@@ -80,6 +80,28 @@ TEST_F(StoredBacklog, APageWithATransientMessageStays) {
     EXPECT_EQ(drain("q"), numbers_below(6000));
 }
 
+TEST_F(StoredBacklog, APurgeFailsUntilARetryBehindTheDamageCanBeRead) {
+    amqp::Table retry;
+    retry.add_string("delayed-retry-type", "returned").add_long("delayed-retry-min", 60'000);
+    broker.administer(ChangeDefinitions{{PutPolicy{"/", "p", false, "q", "all", 0, retry}}, {}});
+    fill("q", 0, 3000);
+    SimClient& worker = client();
+    for (int i = 0; i < 2500; ++i) ASSERT_TRUE(worker.get(1, "q", false));
+    worker.nack(1, 2500, false, true);
+    broker.advance(Milliseconds{500});
+    retire();
+    damage_message(broker.store(), 2001, StoredDamage::missing);
+    broker.restart();
+    ASSERT_TRUE(queue("q").is_damaged());
+
+    EXPECT_EQ(client().call<amqp::ChannelClose>(1, amqp::QueuePurge{.queue = "q"}).reply_code, 406);
+    EXPECT_EQ(broker.administer(PurgeQueue{"/", "q"}).outcome, AdminOutcome::invalid);
+    EXPECT_EQ(broker.administer(DiscardDamaged{queue("q").uid}).count, 1u);
+    EXPECT_EQ(broker.administer(PurgeQueue{"/", "q"}).count, 2998u);
+    broker.advance(Milliseconds{61'000});
+    EXPECT_EQ(drain("q"), std::vector{2499});
+}
+
 class DamagedQueue : public StoredBacklog, public testing::WithParamInterface<StoredDamage> {
 protected:
     /// The message with the body 2000 is unreadable.
