@@ -3,6 +3,7 @@ leveret_test(leveret_sqs_test
         auth/access_policy_test.cc
         auth/access_test.cc
         dead_letter_test.cc
+        deletion_test.cc
         wire/digest_test.cc
         queues/fifo_queue_test.cc
         wire/hexadecimal_test.cc
@@ -19,6 +20,7 @@ leveret_test(leveret_sqs_test
 leveret_test(sqs_cluster_test
     SOURCES
         cluster_simulation_test.cc
+        hidden_messages_test.cc
         router_test.cc
     LIBRARIES leveret_sqs leveret_sim_broker
     SEEDED SqsSimulation.RequestsAtRandomNodesKeepOrderLocksAndDeduplication)

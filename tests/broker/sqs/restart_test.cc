@@ -27,6 +27,20 @@ protected:
     }
 };
 
+TEST_F(RestartTest, AStopKeepsTheVisibilityTimeoutOfAQueueWithDelayedRetries) {
+    amqp::Table retry;
+    retry.add_string("delayed-retry-type", "failed").add_long("delayed-retry-min", 1000);
+    define({broker::PutPolicy{"/", "p", false, "q", "all", 0, retry}});
+    create("q");
+    send("q", "a");
+    const auto got = receive("q");
+    restart();
+    advance(10s);
+    EXPECT_EQ(counts("q"), "0 1 0");
+    remove("q", got.at(0));
+    EXPECT_EQ(counts("q"), "0 0 0");
+}
+
 class DeduplicationRestartTest : public RestartTest,
                                  public testing::WithParamInterface<std::uint64_t> {
 protected:

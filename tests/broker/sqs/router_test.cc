@@ -197,22 +197,6 @@ TEST_F(RouterTest, ARedriveCountsWhatItsDestinationHasInFlightOrPrepared) {
     }
 }
 
-TEST_F(RouterTest, IfEmptyCountsDelayedAndPreparedMessagesButNotThoseInFlight) {
-    const auto remove_if_empty = [&](const char* queue) {
-        broker::SimCluster& nodes = cluster_.nodes();
-        nodes.node(0).begin(broker::RemoveQueue{"/", queue, true, false});
-        cluster_.advance(200ms);
-        return nodes.node(0).core().topology().find_vhost("/")->find_queue(queue) == nullptr;
-    };
-    cluster_.call(1, "SendMessage", {{"QueueUrl", "q"}, {"MessageBody", "a"}, {"DelaySeconds", 5}});
-    EXPECT_FALSE(remove_if_empty("q"));
-    for (const char* const body : {"a", "b"}) send(1, "q.fifo", body);
-    remove(1, "q.fifo", receive(1, "q.fifo").at(0));
-    EXPECT_FALSE(remove_if_empty("q.fifo"));
-    ASSERT_EQ(bodies(receive(1, "q.fifo")), "b");
-    EXPECT_TRUE(remove_if_empty("q.fifo"));
-}
-
 TEST_F(RouterTest, ASendFailsIfItsQueueIsDeletedBeforeTheMessageArrives) {
     cluster_.nodes().stall(1, 0);
     const SqsCluster::Pending sent = cluster_.put(1, "SendMessage", sending("q", "a", "g"));

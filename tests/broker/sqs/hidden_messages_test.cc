@@ -1,0 +1,147 @@
+// Tests deletions, moves and retries in queues whose messages the SQS endpoint holds.
+#include "protocol/amqp/properties.h"
+#include "tests/broker/sqs/sqs_cluster.h"
+
+namespace lvt::sqs {
+namespace {
+
+using namespace std::chrono_literals;
+
+class HiddenMessagesTest : public testing::TestWithParam<const char*> {
+protected:
+    HiddenMessagesTest() {
+        cluster_.create(queue_);
+        change(broker::RaiseFeatureLevel{broker::kFeatureLevel});
+    }
+
+    void change(broker::MetadataCommand command) {
+        nodes_.node(0).begin(broker::ChangeDefinitions{{std::move(command)}, {}});
+        cluster_.advance(100ms);
+    }
+    void set_policy(const amqp::Table& definition) {
+        change(broker::PutPolicy{"/", "p", false, "^q", "all", 0, definition});
+    }
+    void retry_after_five_seconds() {
+        set_policy(amqp::Table()
+                       .add_string("delayed-retry-type", "all")
+                       .add_long("delayed-retry-min", 5000));
+    }
+    void delay_sends() {
+        cluster_.call(
+            0,
+            "SetQueueAttributes",
+            {{"QueueUrl", queue_}, {"Attributes", {{"DelaySeconds", "5"}}}});
+    }
+    SqsCluster::Pending start_send(const std::string& body) {
+        boost::json::object fields{
+            {"QueueUrl", queue_}, {"MessageBody", body}, {"MessageGroupId", body}};
+        if (is_fifo(queue_)) fields["MessageDeduplicationId"] = body;
+        return cluster_.put(0, "SendMessage", fields);
+    }
+    void send(const std::string& body) {
+        EXPECT_TRUE(cluster_.await(start_send(body)).has_value());
+    }
+    boost::json::array receive() {
+        return SqsCluster::messages(cluster_.call(1, "ReceiveMessage", {{"QueueUrl", queue_}}));
+    }
+    void remove(const boost::json::value& message) {
+        cluster_.call(
+            1,
+            "DeleteMessage",
+            {{"QueueUrl", queue_}, {"ReceiptHandle", message.at("ReceiptHandle")}});
+    }
+    bool delete_if_empty() {
+        nodes_.node(0).begin(broker::RemoveQueue{"/", queue_, true, false});
+        cluster_.advance(200ms);
+        return nodes_.node(0).core().topology().find_vhost("/")->find_queue(queue_) == nullptr;
+    }
+
+    const std::string queue_ = GetParam();
+    SqsCluster cluster_{SqsCluster::Options()};
+    broker::SimCluster& nodes_ = cluster_.nodes();
+};
+
+INSTANTIATE_TEST_SUITE_P(
+    Kinds, HiddenMessagesTest, testing::Values("q", "q.fifo"),
+    [](const auto& one) { return is_fifo(one.param) ? "Fifo" : "Standard"; });
+
+TEST_P(HiddenMessagesTest, IfEmptyCountsAMessageUntilAClientHasIt) {
+    for (const char* const body : {"a", "b"}) send(body);
+    remove(receive().at(0));
+    EXPECT_FALSE(delete_if_empty());
+    ASSERT_EQ(receive().size(), 1U);
+    cluster_.advance(31s);
+    EXPECT_FALSE(delete_if_empty());
+    ASSERT_EQ(receive().size(), 1U);
+    EXPECT_TRUE(delete_if_empty());
+}
+
+TEST_P(HiddenMessagesTest, IfEmptyCountsDelayedMessages) {
+    delay_sends();
+    send("a");
+    EXPECT_FALSE(delete_if_empty());
+}
+
+TEST_P(HiddenMessagesTest, IfEmptyIgnoresADelayedExchangeThatOnlySharesItsShard) {
+    broker::SimClient& client = nodes_.client(0);
+    amqp::ExchangeDeclare exchange{.exchange = "later", .type = "x-delayed-message"};
+    exchange.arguments.add_string("x-delayed-type", "direct");
+    exchange.arguments.add_string("x-delayed-near-queue", queue_);
+    client.call<amqp::ExchangeDeclareOk>(1, exchange);
+    client.call<amqp::QueueBindOk>(1, amqp::QueueBind{0, queue_, "later", "near", false, {}});
+    const amqp::Table headers = amqp::Table().add_long("x-delay", 5000);
+    client.publish_with(
+        1, "later", "other", amqp::PropertiesBuilder().set_headers(headers).build(), "a");
+    cluster_.advance(100ms);
+    const broker::VirtualHost& vhost = *nodes_.node(0).core().topology().find_vhost("/");
+    ASSERT_EQ(vhost.find_exchange("later")->messages_delayed(), 1U);
+    EXPECT_TRUE(delete_if_empty());
+}
+
+TEST_P(HiddenMessagesTest, ADelayedSendFailsWhileItsQueueIsDeletedAsEmpty) {
+    delay_sends();
+    send("a");
+    cluster_.advance(6s);
+    remove(receive().at(0));
+    nodes_.hold_metadata(0, true);
+    ASSERT_FALSE(delete_if_empty());
+    EXPECT_FALSE(cluster_.await(start_send("b")).has_value());
+}
+
+TEST_P(HiddenMessagesTest, ARetryThatTheEndpointTakesOverCountsAndWaitsOnce) {
+    retry_after_five_seconds();
+    for (const char* const body : {"a", "b"}) send(body);
+    broker::SimClient& client = nodes_.client(0);
+    ASSERT_TRUE(client.get(1, queue_, false));
+    client.nack(1, 1, false, true);
+    cluster_.advance(10ms);
+    remove(receive().at(0));
+    EXPECT_FALSE(delete_if_empty());
+    cluster_.advance(4s);
+    EXPECT_EQ(cluster_.counts(1, queue_), "0 1 0");
+    cluster_.advance(1s);
+    ASSERT_EQ(receive().size(), 1U);
+    EXPECT_TRUE(delete_if_empty());
+}
+
+TEST_P(HiddenMessagesTest, AMoveLeavesRoomForMessagesInFlightButNotForThoseOfAmqpClients) {
+    set_policy(amqp::Table().add_long("max-length-bytes", 4));
+    broker::SimClient& client = nodes_.client(0);
+    send("aaa");
+    ASSERT_TRUE(client.get(1, queue_, false));
+    send("b");
+    ASSERT_EQ(receive().size(), 1U);
+    client.declare_queue(1, "source");
+    for (int i = 0; i < 5; ++i) client.publish(1, "", "source", "c");
+    cluster_.advance(100ms);
+    broker::MoveMessages request;
+    request.vhost = "/";
+    request.queue = "source";
+    request.target = queue_;
+    nodes_.node(0).begin(std::move(request));
+    cluster_.advance(1s);
+    EXPECT_EQ(cluster_.counts(1, "source"), "2 0 0");
+}
+
+}  // namespace
+}  // namespace lvt::sqs
