@@ -33,7 +33,6 @@ void lease(CoreContext& core, ChannelState& channel, const ChannelKey& key, cons
         QueuedMessage& entry = unacked->entry;
         entry.delivery_count = one.receives;
         if (!one.lease) continue;
-        // The consumer's ack timeout starts when the lease ends.
         unacked->handed_out_at = elapsed_at(core, one.lease->until_ms, core.now.wall);
         unacked->is_retry = false;
         if (!core.commits.keeps(*queue) || !entry.message->persistent()) continue;

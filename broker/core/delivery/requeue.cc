@@ -171,13 +171,12 @@ std::optional<Milliseconds> Requeue::requeue_overdue(Queue& queue, Milliseconds 
     std::optional<Milliseconds> next;
     std::vector<QueuedMessage> overdue;
     for (Consumer* const consumer : queue.consumers.all()) {
-        const bool is_leasing = times_its_own_messages(core_, *consumer->channel);
-        if (is_leasing && !queue.entry.settings.consumer_timeout_ms) continue;
+        if (times_its_own_messages(core_, *consumer->channel)) continue;
         UnackedList& list = consumer->unacked;
-        const bool closes = core_.options.features.timeout_closes_channel && !is_leasing;
+        const bool closes = core_.options.features.timeout_closes_channel;
         // A worker that is behind would get the contents of its buffer again and again, and would
         // reach each copy too late. So the time counts from its last step.
-        const Milliseconds since = closes || is_leasing ? Milliseconds(0) : consumer->advanced_at;
+        const Milliseconds since = closes ? Milliseconds(0) : consumer->advanced_at;
         std::uint64_t count = 0;
         while (const Unacked* const oldest = list.oldest()) {
             const Milliseconds due = std::max(oldest->handed_out_at, since) + timeout;

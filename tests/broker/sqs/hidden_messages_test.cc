@@ -143,5 +143,15 @@ TEST_P(HiddenMessagesTest, AMoveLeavesRoomForMessagesInFlightButNotForThoseOfAmq
     EXPECT_EQ(cluster_.counts(1, "source"), "2 0 0");
 }
 
+TEST_P(HiddenMessagesTest, AConsumerTimeoutDoesNotApplyToTheEndpoint) {
+    set_policy(amqp::Table().add_long("consumer-timeout", 1000));
+    ASSERT_TRUE(receive().empty());
+    for (const char* const body : {"a", "b"}) send(body);
+    cluster_.advance(3s);
+    ASSERT_EQ(cluster_.counts(1, queue_), "2 0 0");
+    for (int i = 0; i < 2; ++i) remove(receive().at(0));
+    EXPECT_TRUE(delete_if_empty());
+}
+
 }  // namespace
 }  // namespace lvt::sqs
