@@ -89,6 +89,7 @@ void check_queue(const QueueEntry& entry, const CoreContext& core) {
     const Queue& queue = *entry.here;
     ASSERT(&queue.entry == &entry && queue.uid == entry.uid);
     ASSERT(queue.unacked > 0 || queue.unacked_body_bytes == 0);
+    ASSERT(!queue.leased || queue.leased->count <= queue.unacked);
     for (const Consumer* const consumer : queue.consumers.all()) ASSERT(consumer->queue == &queue);
 }
 

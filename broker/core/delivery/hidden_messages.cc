@@ -33,16 +33,10 @@ bool has_hidden_messages(const CoreContext& core, const Queue& queue) {
            has_prepared_messages(queue, core.elapsed()) || has_delayed_messages(queue.entry);
 }
 
-ReturningMessages returning_messages(const Queue& queue) {
-    ReturningMessages out;
-    const auto add = [&](const MessagePtr& message) {
-        ++out.count;
-        out.body_bytes += message->body().size();
-    };
-    if (queue.held) queue.held->for_each_message(add);
-    for (const Consumer& consumer : queue.leasing)
-        consumer.unacked.for_each([&](const Unacked& one) { add(one.entry.message); });
-    return out;
+MessageTally returning_messages(const Queue& queue) {
+    const MessageTally held = queue.held ? queue.held->tally() : MessageTally();
+    const MessageTally leased = queue.leased ? *queue.leased : MessageTally();
+    return {held.count + leased.count, held.body_bytes + leased.body_bytes};
 }
 
 }  // namespace lvt::broker

@@ -10,12 +10,8 @@ namespace lvt::broker {
 /// queue, messages that the SQS endpoint has prepared for later receives, or delayed SQS messages.
 bool has_hidden_messages(const CoreContext& core, const Queue& queue);
 
-struct ReturningMessages {
-    std::uint64_t count = 0;
-    std::uint64_t body_bytes = 0;
-};
 /// Measures the messages that become ready again by a timer: the retries, and all that the SQS
-/// endpoint or its clients hold. It visits each of them.
-ReturningMessages returning_messages(const Queue& queue);
+/// endpoint or its clients hold.
+MessageTally returning_messages(const Queue& queue);
 
 }  // namespace lvt::broker

@@ -68,7 +68,7 @@ Consumer& add_holder(CoreContext& core, ChannelState& channel, ConsumerSlot slot
     auto holder = std::make_unique<Consumer>(core.all_unacked);
     holder->channel = &channel;
     holder->slot = slot;
-    queue.leasing.push_back(*holder);
+    queue.add_leasing(*holder);
     holder->channel_credit = &channel.credit;
     holder->session_credit = &channel.session->delivery_credit;
     if (channel.consumers.size() <= slot) channel.consumers.resize(slot + 1);

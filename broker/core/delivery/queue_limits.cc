@@ -341,14 +341,10 @@ bool QueueLimits::end_turn(Queue& queue) {
 }
 
 bool QueueLimits::overflows_later(const Queue& queue, const Message& message) const {
-    const std::uint64_t bytes = message.body().size();
-    // The unacknowledged messages include all that return, and are cheaper to measure.
-    if (queue.refuses_when_full ||
-        !over_length(queue, queue.unacked + 1, queue.unacked_body_bytes + bytes))
-        return false;
-    const ReturningMessages returning = returning_messages(queue);
-    return returning.count > 0 &&
-           over_length(queue, returning.count + 1, returning.body_bytes + bytes);
+    MessageTally later = returning_messages(queue);
+    if (queue.refuses_when_full || later.count == 0) return false;
+    later.add(message);
+    return over_length(queue, later.count, later.body_bytes);
 }
 
 bool QueueLimits::has_room_for(const Queue& queue, const Message& message) const {

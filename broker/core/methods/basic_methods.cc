@@ -250,7 +250,7 @@ Consumer& BasicMethods::add_consumer(ChannelState& channel, Queue& queue, const 
     }
     channel.consumers[command.slot] = std::move(consumer);
     Consumer& added = *channel.consumers[command.slot];
-    if (times_its_own_messages(core_, channel)) queue.leasing.push_back(added);
+    if (times_its_own_messages(core_, channel)) queue.add_leasing(added);
     queue.had_consumer = true;
     queue.awaits_auto_delete = false;
     queue.has_exclusive_consumer = method.exclusive;

@@ -48,6 +48,21 @@ struct Unacked {
     bool is_retry = false;
 };
 
+/// Counts messages as a length limit does.
+struct MessageTally {
+    std::uint64_t count = 0;
+    std::uint64_t body_bytes = 0;
+
+    void add(const Message& message) {
+        ++count;
+        body_bytes += message.body().size();
+    }
+    void remove(const Message& message) {
+        --count;
+        body_bytes -= message.body().size();
+    }
+};
+
 /// The hand-outs of one (channel, slot), by DeliveryIndex. Its memory follows what is in hand, not how far apart it lies.
 class UnackedList {
 public:
@@ -58,6 +73,9 @@ public:
     }
     UnackedList(const UnackedList&) = delete;
     UnackedList& operator=(const UnackedList&) = delete;
+
+    /// Counts the messages in `tally` too. Requires that the list is empty, and not of a stream.
+    void count_in(std::shared_ptr<MessageTally> tally) { tally_ = std::move(tally); }
 
     /// The index that the next push() gets.
     DeliveryIndex next_index() const { return next_index_; }
@@ -76,6 +94,7 @@ public:
             ring_[at].settled = true;
             --count_;
             freed += charge_of(out);
+            if (tally_) tally_->remove(*out.entry.message);
             take(std::move(out));
         }
         while (!ring_.empty() && ring_.front().settled) ring_.drop_front();
@@ -124,6 +143,7 @@ private:
     DeliveryIndex next_index_ = 0;
     std::uint64_t count_ = 0;
     std::uint64_t* gauge_;
+    std::shared_ptr<MessageTally> tally_;
 };
 
 /// How many messages an ack-mode consumer without basic.qos may have in hand. It starts small and doubles when

@@ -155,6 +155,14 @@ std::vector<storage::SeqRun> Queue::handed_out() const {
     return others.missing({1, order.next_seq() - 1});
 }
 
+void Queue::add_leasing(Consumer& consumer) {
+    // The deliveries of a stream hold no messages.
+    if (stream) return;
+    if (!leased) leased = std::make_shared<MessageTally>();
+    consumer.unacked.count_in(leased);
+    leasing.push_back(consumer);
+}
+
 void Queue::restore(std::uint64_t now_ms) {
     const Seq next = record.next_seq();
     if (record.delivering() || !record.delivered().empty()) {

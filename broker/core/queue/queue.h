@@ -133,6 +133,8 @@ struct Queue {
     bool is_stopped() const {
         return has_damaged_page || (damaged_at == order.cold().from && is_damaged());
     }
+    /// Adds a new consumer to `leasing`.
+    void add_leasing(Consumer& consumer);
     void count_unacked(const Message& message) {
         ++unacked;
         unacked_body_bytes += message.body().size();
@@ -156,6 +158,8 @@ struct Queue {
         Consumer, boost::intrusive::member_hook<Consumer, Consumer::Link, &Consumer::leasing_link>,
         boost::intrusive::constant_time_size<false>>
         leasing;
+    /// This counts their messages, which may outlive the queue. It is null before the first of them.
+    std::shared_ptr<MessageTally> leased;
 
     PersistentMessages persistents;
     StoredMessages stored;

@@ -49,11 +49,13 @@ std::optional<QueuedMessage> ReservedMessages::take(Seq seq) {
     if (!found) return std::nullopt;
     ends_.erase({found.mapped().first, seq});
     delayed_.erase(seq);
+    tally_.remove(*found.mapped().second.message);
     return std::move(found.mapped().second);
 }
 
 void ReservedMessages::add(QueuedMessage entry) {
     const Seq seq = entry.seq;
+    tally_.add(*entry.message);
     messages_.emplace(seq, std::pair(awaited_.extract(seq).mapped(), std::move(entry)));
 }
 
@@ -69,9 +71,9 @@ std::vector<QueuedMessage> ReservedMessages::take_due(std::uint64_t now_ms) {
     std::vector<QueuedMessage> out;
     while (!ends_.empty() && ends_.begin()->first <= now_ms) {
         const Seq seq = ends_.extract(ends_.begin()).value().second;
-        delayed_.erase(seq);
         // A message that has not been read yet is paged in like any other.
-        if (awaited_.erase(seq) == 0) out.push_back(messages_.extract(seq).mapped().second);
+        awaited_.erase(seq);
+        if (auto entry = take(seq)) out.push_back(std::move(*entry));
     }
     return out;
 }
@@ -80,6 +82,7 @@ ReservedMessages::Taken ReservedMessages::take_first() {
     auto& [until, entry] = messages_.begin()->second;
     ends_.erase({until, entry.seq});
     const bool is_retry = delayed_.erase(entry.seq) > 0;
+    tally_.remove(*entry.message);
     Taken out{std::move(entry), until, is_retry};
     messages_.erase(messages_.begin());
     return out;

@@ -48,7 +48,7 @@ public:
     /// Requires awaits().
     storage::Seq first_awaited() const { return awaited_.begin()->first; }
     /// Counts the messages that have been read.
-    std::size_t size() const { return messages_.size(); }
+    const MessageTally& tally() const { return tally_; }
     bool empty() const { return awaited_.empty() && messages_.empty(); }
 
     /// Takes out the messages whose reservation has ended.
@@ -76,6 +76,7 @@ private:
     std::map<storage::Seq, std::uint64_t> awaited_;
     std::map<storage::Seq, std::pair<std::uint64_t, QueuedMessage>> messages_;
     std::set<std::pair<std::uint64_t, storage::Seq>> ends_;
+    MessageTally tally_;
 };
 
 }  // namespace lvt::broker
