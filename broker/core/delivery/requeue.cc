@@ -49,6 +49,13 @@ std::uint64_t retry_delay_ms(
     return count > max / min ? max : min * count;
 }
 
+ReservedMessages& reservations_of(Queue& queue) {
+    if (!queue.held) queue.held = std::make_unique<ReservedMessages>();
+    // QueueLimits arms the timer in the queue's next run.
+    queue.needs_limit_checks = true;
+    return *queue.held;
+}
+
 }  // namespace
 
 bool Requeue::delay_retry(Queue& queue, QueuedMessage& entry, ReturnedBy by) {
@@ -60,11 +67,8 @@ bool Requeue::delay_retry(Queue& queue, QueuedMessage& entry, ReturnedBy by) {
         core_.commits.add_lease(
             queue, entry, lease, core_.now.monotonic + core_.options.state_interval);
     }
-    if (!queue.held) queue.held = std::make_unique<ReservedMessages>();
-    // QueueLimits arms the timer in the queue's next run.
-    queue.needs_limit_checks = true;
     queue.count_unacked(*entry.message);
-    queue.held->delay(std::move(entry), core_.wall_ms() + delay, core_.retry_bytes);
+    reservations_of(queue).delay(std::move(entry), core_.wall_ms() + delay, core_.retry_bytes);
     return true;
 }
 
@@ -119,16 +123,38 @@ void Requeue::return_all(
     ChannelState& channel, UnackedList& list, DeliveryIndex encoded, std::size_t most) {
     const DeliveryIndex end = list.end_of_first(most);
     const DeliveryIndex sent = std::min(encoded, end);
-    // The end of the SQS endpoint's channel is no failure of a client, whose lease stays stored.
-    const auto by = times_its_own_messages(core_, channel) ? ReturnedBy::broker : ReturnedBy::loss;
-    requeue_range(list, {0, sent}, by, [&](Queue&, Unacked& unacked) {
-        if (counts_as_failed(channel, unacked)) ++unacked.entry.return_count;
-    });
+    if (times_its_own_messages(core_, channel)) {
+        return_leased(list, sent);
+    } else {
+        requeue_range(list, {0, sent}, ReturnedBy::loss, [&](Queue&, Unacked& unacked) {
+            if (counts_as_failed(channel, unacked)) ++unacked.entry.return_count;
+        });
+    }
     requeue_range(list, {sent, end}, ReturnedBy::broker, [&](Queue& queue, Unacked& unacked) {
         count_taken_back(queue, channel, unacked.was_delivered);
         unacked.entry.delivered = unacked.was_delivered;
         --unacked.entry.delivery_count;
     });
+}
+
+void Requeue::return_leased(UnackedList& list, DeliveryIndex end) {
+    std::vector<DeliveryIndex> running;
+    list.for_each([&](const Unacked& one) {
+        if (one.index < end && one.handed_out_at > core_.elapsed()) running.push_back(one.index);
+    });
+    for (const DeliveryIndex index : running) {
+        list.take_range(index, index + 1, [&](Unacked&& one) {
+            Queue* const queue = core_.topology.find_queue(one.queue);
+            if (!queue) return;
+            ReservedMessages& held = reservations_of(*queue);
+            if (one.is_retry) held.count_retry(one.entry, core_.retry_bytes);
+            const Milliseconds left = one.handed_out_at - core_.elapsed();
+            held.hold(
+                std::move(one.entry), core_.wall_ms() + static_cast<std::uint64_t>(left.count()));
+            core_.list_to_run(*queue);
+        });
+    }
+    requeue_range(list, {0, end}, ReturnedBy::broker, [](Queue&, Unacked&) {});
 }
 
 bool Requeue::return_most(ChannelState& channel, const std::vector<SlotProgress>& progress) {

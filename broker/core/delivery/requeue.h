@@ -58,6 +58,9 @@ public:
 private:
     /// Holds the message back if its queue has delayed retry, and returns whether it did.
     bool delay_retry(Queue& queue, QueuedMessage& entry, ReturnedBy by);
+    /// Takes back the SQS endpoint's deliveries below `end`. Its clients have not failed, so a
+    /// running lease becomes a reservation, as it does after a crash.
+    void return_leased(UnackedList& list, DeliveryIndex end);
     template <class Adjust>
     void requeue_range(UnackedList& list, DeliveryRange range, ReturnedBy by, Adjust&& adjust);
 

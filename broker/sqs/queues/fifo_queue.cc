@@ -144,7 +144,9 @@ void FifoQueue::take_of_group(
             return;
         } else {
             entry.first_received_ms = delivery.first_received_ms;
-            delivery.receive_count = lease.receives = ++entry.receives;
+            delivery.receive_count = lease.receives = entry.receives + 1;
+            // A move task that fails must not use up the delivery limit.
+            if (!call.in_memory) ++entry.receives;
             delivery.receipt_handle =
                 add_lease(lease, call.in_memory ? std::nullopt : entry.known, tools_.clock.now())
                     .text();

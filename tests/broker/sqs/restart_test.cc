@@ -41,6 +41,34 @@ TEST_F(RestartTest, AStopKeepsTheVisibilityTimeoutOfAQueueWithDelayedRetries) {
     EXPECT_EQ(counts("q"), "0 0 0");
 }
 
+TEST_F(RestartTest, AStopDoesNotEndTheLastReceiveThatADeliveryLimitAllows) {
+    declare(
+        "q", amqp::Table().add_string("x-queue-type", "quorum").add_long("x-delivery-limit", 1));
+    send("q", "a");
+    change("q", receive("q").at(0), 0);
+    const auto got = receive("q");
+    for (int i = 0; i < 6; ++i) {
+        restart();
+        change("q", got.at(0), 30);
+    }
+    EXPECT_EQ(counts("q"), "0 1 0");
+}
+
+TEST_F(RestartTest, FailedRedrivesDoNotUseUpTheDeliveryLimitOfAFifoQueue) {
+    declare(
+        "dead.fifo",
+        amqp::Table().add_string("x-queue-type", "quorum").add_long("x-delivery-limit", 1));
+    create("q.fifo", {{"FifoQueue", "true"}, {"RedrivePolicy", redrive_to("dead.fifo", 1)}});
+    // This message has no source to which a redrive could take it.
+    send("dead.fifo", "a", {{"MessageGroupId", "g"}, {"MessageDeduplicationId", "a"}});
+    for (int i = 0; i < 3; ++i) {
+        call("StartMessageMoveTask", {{"SourceArn", "arn:aws:sqs:r:1:dead.fifo"}});
+        advance(1s);
+    }
+    restart();
+    EXPECT_EQ(receives(receive("dead.fifo")), "1");
+}
+
 class DeduplicationRestartTest : public RestartTest,
                                  public testing::WithParamInterface<std::uint64_t> {
 protected:
