@@ -329,6 +329,11 @@ std::optional<ApiError> StandardQueue::settle_late(
         if (auto fault = fault_of_total(now() + *visibility - last->received)) return fault;
         last->hidden_until = now() + *visibility;
         if (*visibility == Milliseconds(0)) return std::nullopt;
+    } else if (const auto retry = leases_.take(Receipt{last->queue.value(), last->seq, 0})) {
+        (void)tools_.lapsed.take(receipt);
+        report(*retry, LeaseEvent::deleted);
+        on_removed(*retry);
+        return std::nullopt;
     } else {
         last->deleted = true;
     }
@@ -407,7 +412,9 @@ void StandardQueue::release_lease(const Lease& lease, broker::Outcome outcome) {
 void StandardQueue::on_removed(const Lease& lease) { release_lease(lease, broker::Outcome::ack); }
 
 void StandardQueue::on_expired(const Lease& lease) {
-    tools_.lapsed.add(slots_[lease.slot].given[lease.index]);
+    const LastReceive& last = slots_[lease.slot].given[lease.index];
+    // A delayed retry has no secret, and must not hide the receive before it.
+    if (last.receipt.secret != 0) tools_.lapsed.add(last);
     release_lease(lease, broker::Outcome::requeue);
 }
 

@@ -69,6 +69,24 @@ TEST_F(RestartTest, FailedRedrivesDoNotUseUpTheDeliveryLimitOfAFifoQueue) {
     EXPECT_EQ(receives(receive("dead.fifo")), "1");
 }
 
+TEST_F(RestartTest, ALateHandleDeletesOrHidesAMessageThatWaitsForItsRetry) {
+    declare(
+        "q",
+        amqp::Table()
+            .add_string("x-delayed-retry-type", "all")
+            .add_long("x-delayed-retry-min", 5000));
+    for (const char* const body : {"a", "b"}) send("q", body);
+    const auto got = receive("q");
+    for (const auto step : {30s, 1s}) advance(step);
+    ASSERT_EQ(counts("q"), "0 2 0");
+    remove("q", got.at(0));
+    change("q", got.at(1), 60);
+    advance(10s);
+    EXPECT_EQ(bodies("q"), "");
+    restart();
+    EXPECT_EQ(counts("q"), "0 1 0");
+}
+
 class DeduplicationRestartTest : public RestartTest,
                                  public testing::WithParamInterface<std::uint64_t> {
 protected:
