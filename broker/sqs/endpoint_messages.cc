@@ -290,8 +290,8 @@ void Endpoint::settle(const Caller& caller, Settles action, const Done& done, Se
     const bool replicates = found->replicated && found->here;
     LeasedQueue& queue = leased(action.queue);
     if (!queue.is_complete())
-        return queue.when_complete([this, caller, action, done, settle_one](bool complete) {
-            if (!complete) return answer(done, stops());
+        return queue.when_complete([this, caller, action, done, settle_one](const auto& error) {
+            if (error) return answer(done, *error);
             settle(caller, action, done, settle_one);
         });
     const std::uint64_t task_before = queue.last_task();

@@ -307,9 +307,9 @@ void Endpoint::carry_out(const Caller& caller, PurgeQueue& action, const Done& d
     if (!entry) return;
     LeasedQueue& leases = leased(action.queue);
     if (!leases.is_complete())
-        return leases.when_complete([this, caller, action, done](bool complete) mutable {
-            if (complete) return carry_out(caller, action, done);
-            answer(done, stops());
+        return leases.when_complete([this, caller, action, done](const auto& error) mutable {
+            if (!error) return carry_out(caller, action, done);
+            answer(done, *error);
         });
     leases.remove_all();
     forget_sends(*entry);

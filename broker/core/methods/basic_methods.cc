@@ -67,6 +67,18 @@ Done charge_consumer(
     return {};
 }
 
+/// Fails if waiting for the queue's next read would not end.
+Done check_not_stopped(const CoreContext& core, const Queue& queue) {
+    // If this replica is damaged, the request waits for the next leader. A message that was stored
+    // malformed is the same on all replicas.
+    const bool awaits_replica = queue.entry.replicated && !core.findings.damaged_replica.empty();
+    if (!queue.is_stopped() || awaits_replica) return {};
+    return basic_refused(fmt::format(
+        "queue '{}' in vhost '{}' is stopped by damaged messages",
+        queue.entry.name,
+        queue.entry.vhost->name()));
+}
+
 }  // namespace
 
 Done BasicMethods::run(ChannelState& channel, const amqp::ChannelFlow& method) {
@@ -374,6 +386,8 @@ void BasicMethods::perform(ChannelState& channel, TakeHeld& command) {
     Queue* const queue = entry ? entry->here.get() : nullptr;
     if (!queue || !queue->held || !queue->held->awaits())
         return take_held(core_, channel, queue, command);
+    if (const Done readable = check_not_stopped(core_, *queue); readable.has_error())
+        return sessions_.fail(channel, readable.error());
     sessions_.wait_for_queue(channel, *queue, std::move(command));
     paging_.request_page_in(*queue, true);
 }
@@ -403,15 +417,7 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
         sessions_.reply(channel, amqp::BasicGetEmpty{});
         return {};
     }
-    // If this replica is damaged, the get waits for the next leader. A message that was stored
-    // malformed is the same on all replicas.
-    const bool awaits_replica = queue.entry.replicated && !core_.findings.damaged_replica.empty();
-    if (!queue.order.has_first() && queue.is_stopped() && !awaits_replica) {
-        return basic_refused(fmt::format(
-            "queue '{}' in vhost '{}' is stopped by damaged messages",
-            queue.entry.name,
-            queue.entry.vhost->name()));
-    }
+    if (!queue.order.has_first()) LVT_TRY(check_not_stopped(core_, queue));
     // The get fails, because the client would never send the ack that a delayed reply waits for.
     const std::uint64_t most = kGotShare * core_.options.unacked_bytes_max;
     if (!method.no_ack && most != 0 && sessions_.got_bytes() >= most &&

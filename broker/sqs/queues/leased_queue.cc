@@ -78,8 +78,8 @@ bool LeasedQueue::is_complete() {
     return false;
 }
 
-void LeasedQueue::when_complete(std::function<void(bool)> then) {
-    if (is_complete()) return then(true);
+void LeasedQueue::when_complete(Completion then) {
+    if (is_complete()) return then(std::nullopt);
     until_complete_.push_back(std::move(then));
 }
 
@@ -106,11 +106,11 @@ void LeasedQueue::on_confirm(const broker::Confirm& confirm) {
     }
     end_taking(std::exchange(taking_, std::nullopt)->slot);
     // The core may reserve more messages than it delivers in one turn.
-    if (is_complete()) run_waiting(true);
+    if (is_complete()) run_waiting(std::nullopt);
 }
 
-void LeasedQueue::run_waiting(bool complete) {
-    for (const auto& then : std::exchange(until_complete_, {})) then(complete);
+void LeasedQueue::run_waiting(const std::optional<ApiError>& error) {
+    for (const auto& then : std::exchange(until_complete_, {})) then(error);
     on_progress();
 }
 
@@ -123,7 +123,7 @@ void LeasedQueue::on_failed(const amqp::AmqpError& error) {
     const auto waiting = std::exchange(waiting_, {});
     lose_all(error);
     for (const auto& [number, then] : waiting) then(false);
-    run_waiting(false);
+    run_waiting(error.code == amqp::ReplyCode::precondition_failed ? error_of(error) : stops());
 }
 
 std::optional<ApiError> LeasedQueue::remove(ByteView receipt_handle) {

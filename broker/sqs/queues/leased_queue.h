@@ -119,8 +119,9 @@ public:
     /// Returns false while stored leases are being taken over from the core, and starts that if
     /// necessary.
     bool is_complete();
-    /// Calls `then(true)` as soon as is_complete(), or `then(false)` if the channel fails first.
-    void when_complete(std::function<void(bool)> then);
+    using Completion = std::function<void(const std::optional<ApiError>&)>;
+    /// Calls `then` as soon as is_complete(), or with an error if the channel fails first.
+    void when_complete(Completion then);
     /// Calls `then(true)` when all earlier leases and their changes are durable, or `then(false)`
     /// if the channel fails first.
     void when_durable(std::function<void(bool)> then);
@@ -214,7 +215,7 @@ private:
     void insert(const Receipt& receipt, const Lease& lease);
     void note(const Receipt& receipt, const Lease& lease, std::uint64_t until_ms);
     void send_notes();
-    void run_waiting(bool complete);
+    void run_waiting(const std::optional<ApiError>& error);
     void end_dead_letter(const Receipt& receipt, bool arrived);
     void arm();
     void expire();
@@ -234,7 +235,7 @@ private:
         broker::ConsumerSlot slot = 0;
     };
     std::optional<Taking> taking_;
-    std::vector<std::function<void(bool)>> until_complete_;
+    std::vector<Completion> until_complete_;
     struct TaskWaiter {
         std::uint64_t after = 0;
         std::uint64_t last = 0;

@@ -1,5 +1,6 @@
 // What clients have in hand, over the end of the process.
 #include "broker/core/topology/virtual_host.h"
+#include "tests/broker/core/support/stored_damage.h"
 #include "tests/broker/sqs/endpoint_fixture.h"
 
 namespace lvt::sqs {
@@ -85,6 +86,17 @@ TEST_F(RestartTest, ALateHandleDeletesOrHidesAMessageThatWaitsForItsRetry) {
     EXPECT_EQ(bodies("q"), "");
     restart();
     EXPECT_EQ(counts("q"), "0 1 0");
+}
+
+TEST_F(RestartTest, APurgeFailsAtOnceIfDamageHidesTheMessagesInFlight) {
+    create("q");
+    for (const char* const body : {"a", "b"}) send("q", body);
+    ASSERT_EQ(bodies("q"), "ab");
+    broker::damage_message(store_, 1, broker::StoredDamage::missing);
+    restart();
+    const ParsedAnswer answer = ask("PurgeQueue", {{"QueueUrl", "q"}});
+    ASSERT_TRUE(answer.has_error());
+    EXPECT_NE(answer.error().message.find("damaged"), std::string::npos);
 }
 
 class DeduplicationRestartTest : public RestartTest,
