@@ -83,6 +83,7 @@ std::int64_t delay_of(const SendEntry& entry, const MessageSettings& settings, b
 struct Endpoint::Sending : SendOutcome {
     MessageSettings settings;
     Done done;
+    storage::QueueUid queue;
     /// The key is the place of the entry.
     std::map<std::size_t, ApiError> errors = {};
     std::size_t waiting = 0;
@@ -127,8 +128,8 @@ void Endpoint::carry_out(const Caller& caller, SendMessages& action, const Done&
         std::any_of(action.entries.begin(), action.entries.end(), [&](const SendEntry& one) {
             return delay_of(one, settings, is_fifo(action.queue)) > 0;
         });
-    auto sending =
-        std::make_shared<Sending>(Sending{{std::move(action)}, std::move(settings), done});
+    auto sending = std::make_shared<Sending>(
+        Sending{{std::move(action)}, std::move(settings), done, queue->uid});
     if (!delays || has_delay_exchange(*queue)) return send(caller, sending);
     call_amqp(
         session_,
@@ -216,7 +217,8 @@ void Endpoint::end_send(Sending& sending, std::size_t place, PublishEnd end, boo
     // The exchange takes a delayed message even if its queue has just been deleted.
     const broker::QueueEntry* const queue = find(sending.action.queue);
     if (!queue) return sending.fail(place, no_such_queue());
-    sending.end(place, contents_of(*queue).stays_empty ? PublishEnd::refused : end);
+    const bool remains = queue->uid == sending.queue && !contents_of(*queue).stays_empty;
+    sending.end(place, remains ? end : PublishEnd::refused);
 }
 
 void Endpoint::publish_fifo(

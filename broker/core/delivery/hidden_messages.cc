@@ -19,10 +19,15 @@ bool has_prepared_messages(const Queue& queue, Milliseconds elapsed) {
     return found;
 }
 
-bool has_delayed_messages(const QueueEntry& queue) {
+bool has_delayed_messages(const QueueEntry& queue, std::uint64_t now_ms) {
     const Exchange* const exchange = queue.vhost->find_exchange(delay_exchange(queue.name));
-    return exchange && exchange->messages_delayed() > 0 &&
-           std::ranges::find(queue.bound_from, exchange) != queue.bound_from.end();
+    if (!exchange || std::ranges::find(queue.bound_from, exchange) == queue.bound_from.end())
+        return false;
+    // All sends pass through the queue's leader, which is this node.
+    return exchange->messages_delayed() > 0 || now_ms < exchange->last_forwarded_due_ms ||
+           std::ranges::any_of(exchange->delay_queues, [](const auto& delays) {
+               return contents_of(*delays).in_transit > 0;
+           });
 }
 
 }  // namespace
@@ -30,7 +35,8 @@ bool has_delayed_messages(const QueueEntry& queue) {
 bool has_hidden_messages(const CoreContext& core, const Queue& queue) {
     return queue.in_transit > 0 || (queue.held && queue.held->delayed_count() > 0) ||
            (queue.pending_dead_letters && queue.pending_dead_letters->size() > 0) ||
-           has_prepared_messages(queue, core.elapsed()) || has_delayed_messages(queue.entry);
+           has_prepared_messages(queue, core.elapsed()) ||
+           has_delayed_messages(queue.entry, core.wall_ms());
 }
 
 MessageTally returning_messages(const Queue& queue) {

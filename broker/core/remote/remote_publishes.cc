@@ -11,6 +11,7 @@
 #include "broker/core/delivery/enqueuer.h"
 #include "broker/core/delivery/redrive.h"
 #include "broker/core/delivery/successors.h"
+#include "broker/core/message/delay.h"
 #include "broker/core/message/message_copy.h"
 #include "broker/core/remote/forwarded_publishes.h"
 #include "broker/core/remote/outbox.h"
@@ -223,6 +224,10 @@ void RemotePublishes::add_elsewhere(
         if (std::ranges::find(nodes, peer) == nodes.end()) nodes.push_back(peer);
     };
     add_once(parts.peers);
+    if (Exchange* const delaying = queue.delays_for) {
+        std::uint64_t& due_ms = delaying->last_forwarded_due_ms;
+        due_ms = std::max(due_ms, due_at_ms(*parts.message));
+    }
     // An import or a redrive has one queue, so its publish is the next one to this node.
     if (parts.is_checked(queue))
         tell(

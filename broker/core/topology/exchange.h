@@ -68,6 +68,9 @@ public:
     MemoryShare memory;
     /// Counts the waiting messages that this node has, as a leader or as a follower.
     std::uint64_t messages_delayed() const;
+    /// The last message that this node has sent to a delay queue elsewhere is due at this time of
+    /// the MessageClock. A follower's count lags behind the confirm of such a message.
+    std::uint64_t last_forwarded_due_ms = 0;
     bool durable = false;
     bool auto_delete = false;
     bool internal = false;

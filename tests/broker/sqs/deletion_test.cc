@@ -34,5 +34,14 @@ TEST_F(DeletionTest, ASendSucceedsIfItsQueueIsDeletedWhileTheMessageIsSynced) {
     EXPECT_TRUE(sent->value_or(ParsedAnswer(ApiError{})).has_value());
 }
 
+TEST_F(DeletionTest, ADelayedSendFailsIfItsQueueIsDeclaredAgainWithoutTheBinding) {
+    send("q", "a", {{"DelaySeconds", 1}});
+    const Pending sent =
+        put("SendMessage", {{"QueueUrl", "q"}, {"MessageBody", "b"}, {"DelaySeconds", 1}});
+    delete_queue();
+    declare("q");
+    EXPECT_TRUE(sent->value_or(ParsedAnswer(boost::json::object())).has_error());
+}
+
 }  // namespace
 }  // namespace lvt::sqs

@@ -153,5 +153,20 @@ TEST_P(HiddenMessagesTest, AConsumerTimeoutDoesNotApplyToTheEndpoint) {
     EXPECT_TRUE(delete_if_empty());
 }
 
+TEST_P(HiddenMessagesTest, IfEmptyCountsADelayedMessageInAnotherShardAtOnce) {
+    amqp::ExchangeDeclare exchange{
+        .exchange = "sqs.delay." + queue_, .type = "x-delayed-message", .durable = true};
+    exchange.arguments.add_string("x-delayed-type", "fanout");
+    broker::SimClient& client = nodes_.client(1);
+    client.call<amqp::ExchangeDeclareOk>(1, exchange);
+    client.call<amqp::QueueBindOk>(1, amqp::QueueBind{0, queue_, exchange.exchange, "", false, {}});
+    delay_sends();
+    send("a");
+    EXPECT_FALSE(delete_if_empty());
+    cluster_.advance(6s);
+    remove(receive().at(0));
+    EXPECT_TRUE(delete_if_empty());
+}
+
 }  // namespace
 }  // namespace lvt::sqs
