@@ -30,6 +30,8 @@ struct TransactedPublish {
     std::vector<storage::QueueUid> delay_queues;
     /// With Compatibility::pins_transaction_routes, these replace `queues`.
     std::vector<storage::QueueUid> pinned;
+    /// See Route.
+    bool has_alternate = false;
 };
 
 /// The IDs of a channel's unacknowledged messages. See delivery/successors.h.

@@ -49,12 +49,17 @@ bool route_at_commit(
         if (queue) route.add(*queue);
         is_complete &= queue != nullptr;
     }
-    if (message.exchange().empty() && !core.options.compatibility.pins_transaction_routes) {
+    route.has_alternate = transacted.has_alternate;
+    // If all its queues have been deleted since the publish, an alternate exchange may get it.
+    const bool routes_now =
+        message.exchange().empty() || (exchange && route.has_alternate && route.empty());
+    if (routes_now && !core.options.compatibility.pins_transaction_routes) {
+        Exchange* const from = message.exchange().empty() ? nullptr : exchange;
         const auto& more_keys = transacted.publish.more_keys;
         if (more_keys)
-            vhost.route(nullptr, message, route, *more_keys);
+            vhost.route(from, message, route, *more_keys);
         else
-            vhost.route(nullptr, message, route);
+            vhost.route(from, message, route);
     }
     return is_complete;
 }
@@ -142,7 +147,8 @@ Transactions::Forecast Transactions::forecast(ChannelState& channel) {
                     as_seen(core_.pool, message)});
             return Forecast::refused;
         }
-        if (transacted.publish.mandatory && route.elsewhere.empty() && all_stay_empty(route.queues))
+        if (route.elsewhere.empty() && all_stay_empty(route.queues) &&
+            needs_queue(session, route, transacted.publish))
             return Forecast::refused;
         for (Queue* const queue : route.queues) {
             if (!queue->refuses_when_full) continue;

@@ -181,12 +181,25 @@ TEST_P(LateDeletionTest, APublishFailsIfAnAlternateExchangeWouldGetItAfterTheDel
     home.call<amqp::ExchangeDeclareOk>(1, exchange);
     home.declare_queue(1, "work");
     bind(home, "work", "jobs");
+    home.declare_queue(1, "unrouted");
+    bind(home, "unrouted", "amq.fanout");
     nodes.hold_metadata(0, true);
     home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
     pass(10);
-    client.publish(1, "jobs", "", "alone");
+    SimClient& early = nodes.client(1);
+    SimClient& late = nodes.client(1);
+    for (SimClient* const one : {&early, &late}) one->call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+    for (SimClient* const one : {&client, &early, &late}) one->publish(1, "jobs", "", "alone");
+    early.send(1, amqp::TxCommit{});
     pass(50);
     client.expect<amqp::BasicNack>();
+    early.expect<amqp::ChannelClose>();
+    nodes.hold_metadata(0, false);
+    pass(100);
+    late.send(1, amqp::TxCommit{});
+    pass(50);
+    late.expect<amqp::TxCommitOk>();
+    EXPECT_EQ(rest("unrouted").size(), 1U);
 }
 
 TEST_P(LateDeletionTest, AQueueWhoseDeletionIsCancelledHasWhatWasConfirmedMeanwhile) {
