@@ -5,6 +5,9 @@
 namespace lvt::broker::stomp {
 namespace {
 
+/// A message whose queue keeps disappearing is published again for at most this long.
+constexpr Milliseconds kRepeatTimeout{10'000};
+
 /// Returns the `reply-to` header if it names a temporary queue, and otherwise an empty string.
 ByteView temp_queue_of(const Frame& frame) {
     const ByteView reply_to = frame.find("reply-to").value_or("");
@@ -61,11 +64,16 @@ Checked<MessagePtr> Session::build_message(const Frame& frame, const Destination
 }
 
 void Session::apply(const ReturnMessage& returned) {
+    const bool is_of_commit = returned.channel == kCommitChannel;
+    if (!is_of_commit && !context_.receipts.awaits_repeats()) repeats_since_ = now();
+    if (now() > repeats_since_ + kRepeatTimeout)
+        return fail({amqp::ReplyCode::not_found, "the queue is deleted as soon as it is declared"});
+    if (is_of_commit) return transactions().on_returned(returned.message);
     const Bytes name(returned.message->routing_key());
     // A frame without headers cannot fail, and gives the defaults if the queue is forgotten.
     context_.request(**context_.remember_queue({}, name));
     const std::uint64_t number = context_.receipts.number_repeated_publish();
-    context_.core.publish(kChannel, number, returned.message);
+    context_.core.publish(kChannel, number, returned.message, true);
 }
 
 void Session::apply(const Confirm& confirm) {
@@ -127,6 +135,7 @@ Done Session::acknowledge(const Frame& frame, Outcome outcome) {
 }
 
 Done Session::end_transaction(const Frame& frame, bool commits) {
+    repeats_since_ = now();
     Done done = transactions().end(frame, commits);
     if (transactions().is_committing()) state_ = State::committing;
     return done;

@@ -75,12 +75,16 @@ Done Transactions::end(const Frame& frame, bool commits) {
 }
 
 void Transactions::on_reply(const amqp::Method& method) {
-    if (std::holds_alternative<amqp::TxCommitOk>(method)) {
+    if (std::holds_alternative<amqp::TxCommitOk>(method) && committing_->messages.empty()) {
         finish(*committing_);
         committing_.reset();
     } else if (context_.receipts.has_all_replies()) {
         publish(*committing_);
     }
+}
+
+void Transactions::on_returned(const MessagePtr& message) {
+    if (committing_) committing_->messages.push_back(message);
 }
 
 /// Requires that the core has answered all earlier requests.
@@ -89,8 +93,11 @@ void Transactions::publish(Transaction& transaction) {
     if (core.open_channel(kCommitChannel)) context_.request(amqp::TxSelect{}, kCommitChannel);
     for (const auto& [queue, declare] : transaction.queues)
         context_.request(declare, kCommitChannel);
-    for (MessagePtr& message : std::exchange(transaction.messages, {}))
-        core.publish(kCommitChannel, 0, std::move(message));
+    for (MessagePtr& message : std::exchange(transaction.messages, {})) {
+        const bool is_declared = message->exchange().empty() &&
+                                 transaction.queues.contains(Bytes(message->routing_key()));
+        core.publish(kCommitChannel, 0, std::move(message), is_declared);
+    }
     for (const auto& [delivery, outcome] : transaction.settlements) {
         if (outcome == Outcome::requeue) continue;
         core.submit(

@@ -29,6 +29,8 @@ public:
     Done end(const Frame& frame, bool commits);
     /// Must be called after each reply of the core while is_committing().
     void on_reply(const amqp::Method& method);
+    /// Adds a message of the commit to a further commit, because its queue has just been deleted.
+    void on_returned(const MessagePtr& message);
 
     /// No further frame may be handled while this is true.
     bool is_committing() const { return committing_.has_value(); }
