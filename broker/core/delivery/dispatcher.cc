@@ -2,6 +2,7 @@
 
 #include "broker/core/context/message_counts.h"
 #include "broker/core/delivery/deduplication.h"
+#include "broker/core/delivery/leases.h"
 #include "broker/core/delivery/successors.h"
 #include "broker/core/delivery/table_runs.h"
 #include "broker/core/message/delay.h"
@@ -259,6 +260,7 @@ std::uint64_t Dispatcher::purge(Queue& queue) {
     paging_.drop_pages(queue);
     queue.loading.reset();
     queue.has_damaged_page = false;
+    announce_purge(core_, queue);
     // The queue's next run resumes the channels that waited for a dropped page.
     if (!queue.waiting_gets.empty()) note_behind(queue, true);
     if (queue.duplicates) forget_ids(core_, queue);

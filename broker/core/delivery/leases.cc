@@ -64,6 +64,17 @@ void take_held(CoreContext& core, ChannelState& channel, Queue* queue, const Tak
             Confirm{command.session, command.channel, false, command.number, command.number});
 }
 
+void announce_purge(CoreContext& core, const Queue& queue) {
+    const ChannelState* informed = nullptr;
+    for (const Consumer& consumer : queue.leasing) {
+        if (consumer.channel == informed || consumer.unacked.count() == 0) continue;
+        informed = consumer.channel;
+        auto method = std::make_unique<amqp::Method>(amqp::QueuePurgeOk{});
+        core.effects(informed->session->lane)
+            .push_back(Reply{informed->session->id, informed->id, std::move(method)});
+    }
+}
+
 Consumer& add_holder(CoreContext& core, ChannelState& channel, ConsumerSlot slot, Queue& queue) {
     auto holder = std::make_unique<Consumer>(core.all_unacked);
     holder->channel = &channel;

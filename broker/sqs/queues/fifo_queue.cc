@@ -168,18 +168,13 @@ void FifoQueue::end_call(Calls::iterator call, ApiResult<std::vector<ReceivedMes
 }
 
 void FifoQueue::end_of_flight(const Lease& lease, bool removed) {
-    const auto found = entries_.find(place_of(lease));
-    const Bytes name = found->second.group;
+    const Bytes name = entries_.at(place_of(lease)).group;
     Group& group = groups_[name];
     group.in_flight.erase(place_of(lease));
-    if (removed) {
-        tools_.session.settle(channel(), lease.slot, lease.index, broker::Outcome::ack);
-        entries_.erase(found);
-        --slots_.at(lease.slot).entries;
-        free_if_ended(lease.slot);
-    } else {
+    if (removed)
+        remove_entry(place_of(lease));
+    else
         group.waiting.insert(place_of(lease));
-    }
     list_group(name, group);
     if (group.waiting.empty() && group.in_flight.empty()) groups_.erase(name);
     // Messages that expire together are served together, by on_progress().

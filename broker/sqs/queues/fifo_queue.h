@@ -88,6 +88,10 @@ private:
     /// Starts or cancels the consumer, as the size of the window requires.
     void adjust_window();
     void leave_window(Entry& entry);
+    /// Acknowledges and forgets a message. Its group must be updated too.
+    void remove_entry(Place place);
+    /// Removes the messages that are not in flight, because the queue has been purged.
+    void remove_waiting();
     /// Adds a message that a client holds already.
     void take_over(broker::Deliver& deliver);
     /// Searches behind the window if clients wait and all its groups are blocked.

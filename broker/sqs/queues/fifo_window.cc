@@ -70,6 +70,25 @@ void FifoQueue::leave_window(Entry& entry) {
     tools_.in_flight.look_ahead -= entry.message->charge();
 }
 
+void FifoQueue::remove_entry(Place place) {
+    const auto [seq, slot, index] = place;
+    tools_.session.settle(channel(), slot, index, broker::Outcome::ack);
+    leave_window(entries_.extract(place).mapped());
+    --slots_.at(slot).entries;
+    free_if_ended(slot);
+}
+
+void FifoQueue::remove_waiting() {
+    for (auto& [name, group] : groups_) {
+        for (const Place& place : std::exchange(group.waiting, {})) remove_entry(place);
+        list_group(name, group);
+    }
+    std::erase_if(groups_, [](const auto& one) { return one.second.in_flight.empty(); });
+    // A crash must not bring the messages back, so their commit is requested at once.
+    when_committed([](bool) {});
+    rest_if_idle();
+}
+
 void FifoQueue::on_deliver(broker::Deliver& deliver) {
     const auto slot = slots_.find(deliver.slot);
     if (slot == slots_.end() || slot->second.use == SlotUse::dropping) return;
@@ -113,6 +132,7 @@ void FifoQueue::take_over(broker::Deliver& deliver) {
 }
 
 void FifoQueue::on_reply(amqp::Method& method) {
+    if (std::holds_alternative<amqp::QueuePurgeOk>(method)) return remove_waiting();
     if (!std::holds_alternative<amqp::BasicCancelOk>(method) || cancelling_.empty()) return;
     end_slot(cancelling_.front());
     cancelling_.pop_front();

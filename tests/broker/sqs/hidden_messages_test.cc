@@ -168,5 +168,19 @@ TEST_P(HiddenMessagesTest, IfEmptyCountsADelayedMessageInAnotherShardAtOnce) {
     EXPECT_TRUE(delete_if_empty());
 }
 
+TEST_P(HiddenMessagesTest, AnOperatorsPurgeLeavesOnlyTheMessagesInFlight) {
+    for (const char* const body : {"a", "b", "c"}) send(body);
+    ASSERT_EQ(receive().size(), 1U);
+    cluster_.advance(31s);
+    const boost::json::array got = receive();
+    nodes_.node(0).begin(broker::PurgeQueue{"/", queue_});
+    cluster_.advance(100ms);
+    EXPECT_EQ(cluster_.counts(1, queue_), "0 1 0");
+    remove(got.at(0));
+    send("d");
+    EXPECT_EQ(receive().at(0).at("Body"), "d");
+    EXPECT_TRUE(delete_if_empty());
+}
+
 }  // namespace
 }  // namespace lvt::sqs
