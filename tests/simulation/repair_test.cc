@@ -213,6 +213,9 @@ private:
             pass_up_to(700);
         }
         kill(order);
+        // The oldest snapshots start first. Of five machines, the two with the newest ones may have
+        // to give up their data, and they can be a shard's majority.
+        has_lost_data_ = machines_.size() == 5;
         for (Machine& machine : machines_) restore(machine, machine.snapshots.front());
         for (Flow& flow : cluster_.flows) flow.ledger.exempt_since(began);
         for (Machine* const machine : order) {
