@@ -210,6 +210,8 @@ const Route* Publishing::route(ChannelState& channel, const Message& message) {
     }
     Exchange* const exchange = name.empty() ? nullptr : vhost.find_exchange(name);
     if (!exchange && !name.empty()) {
+        // A failure of the channel would leave the outcome of its other publishes in doubt.
+        if (channel.session->traits.confirm_needs_route) return &(cache.room() = Route());
         fail_publish(
             channel,
             publish_error(

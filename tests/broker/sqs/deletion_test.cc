@@ -43,5 +43,15 @@ TEST_F(DeletionTest, ADelayedSendFailsIfItsQueueIsDeclaredAgainWithoutTheBinding
     EXPECT_TRUE(sent->value_or(ParsedAnswer(boost::json::object())).has_error());
 }
 
+TEST_F(DeletionTest, ASendThatMissesItsDelayExchangeFailsAlone) {
+    send("q", "a", {{"DelaySeconds", 1}});
+    const Pending other = put("SendMessage", {{"QueueUrl", "q"}, {"MessageBody", "b"}});
+    const Pending delayed =
+        put("SendMessage", {{"QueueUrl", "q"}, {"MessageBody", "c"}, {"DelaySeconds", 1}});
+    define({broker::DeleteExchange{"/", "sqs.delay.q"}});
+    EXPECT_TRUE(other->value_or(ParsedAnswer(ApiError{})).has_value());
+    EXPECT_TRUE(delayed->value_or(ParsedAnswer(boost::json::object())).has_error());
+}
+
 }  // namespace
 }  // namespace lvt::sqs
