@@ -15,6 +15,8 @@ DELETIONS = 20
 
 @needs_own_broker
 class Deletions(StompCase):
+    durable = True
+
     def race(self, send):
         client = self.client()
         for number in range(ROUNDS):
