@@ -1,5 +1,6 @@
 #include "broker/stomp/queue_headers.h"
 
+#include "broker/core/message/reply_to.h"
 #include "broker/stomp/message_headers.h"
 #include "protocol/base/base64.h"
 #include "protocol/base/parse_number.h"
@@ -128,5 +129,7 @@ Checked<amqp::Table> consumer_arguments(const Frame& frame) {
         table.add_bool("x-stream-match-unfiltered", *flag);
     return table;
 }
+
+bool declaration_creates(ByteView queue) { return !queue.starts_with(kReplyTo); }
 
 }  // namespace lvt::broker::stomp

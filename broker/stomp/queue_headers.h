@@ -19,4 +19,7 @@ namespace lvt::broker::stomp {
 
 [[nodiscard]] Checked<amqp::Table> consumer_arguments(const Frame& frame);
 
+/// Returns false for a name of direct reply-to, whose declaration can succeed without a queue.
+bool declaration_creates(ByteView queue);
+
 }  // namespace lvt::broker::stomp

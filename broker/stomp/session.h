@@ -115,7 +115,7 @@ private:
     /// This is the number of the first publish that the core has rejected.
     std::optional<std::uint64_t> rejected_;
     /// Returned messages have been published again without a pause since this time.
-    Milliseconds repeats_since_{0};
+    std::optional<Milliseconds> repeats_since_;
     /// The reply to this request has the name of a new temporary queue.
     std::uint64_t naming_request_ = 0;
     Subscriptions subscriptions_{context_};

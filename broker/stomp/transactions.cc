@@ -94,8 +94,9 @@ void Transactions::publish(Transaction& transaction) {
     for (const auto& [queue, declare] : transaction.queues)
         context_.request(declare, kCommitChannel);
     for (MessagePtr& message : std::exchange(transaction.messages, {})) {
-        const bool is_declared = message->exchange().empty() &&
-                                 transaction.queues.contains(Bytes(message->routing_key()));
+        const Bytes key(message->routing_key());
+        const bool is_declared = message->exchange().empty() && transaction.queues.contains(key) &&
+                                 declaration_creates(key);
         core.publish(kCommitChannel, 0, std::move(message), is_declared);
     }
     for (const auto& [delivery, outcome] : transaction.settlements) {

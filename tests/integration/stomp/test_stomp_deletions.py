@@ -35,13 +35,18 @@ class Deletions(StompCase):
     def test_a_send(self):
         self.race(lambda client, headers: self.does(client, "SEND", headers))
 
-    def test_a_transaction(self):
-        def send(client, headers):
-            client.send("BEGIN", {"transaction": "t"})
-            client.send("SEND", {"transaction": "t", **headers})
-            self.does(client, "COMMIT", {"transaction": "t"})
+    def commit(self, client, headers):
+        client.send("BEGIN", {"transaction": "t"})
+        client.send("SEND", {"transaction": "t", **headers})
+        self.does(client, "COMMIT", {"transaction": "t"})
 
-        self.race(send)
+    def test_a_transaction(self):
+        self.race(self.commit)
+
+    def test_a_direct_reply_that_reaches_no_client_gets_its_receipt(self):
+        headers = {"destination": "/queue/amq.rabbitmq.reply-to"}
+        self.does(self.client(), "SEND", headers)
+        self.commit(self.client(), headers)
 
 
 if __name__ == "__main__":
