@@ -51,8 +51,9 @@ bool route_at_commit(
     }
     route.has_alternate = transacted.has_alternate;
     // If all its queues have been deleted since the publish, an alternate exchange may get it.
+    const bool has_lost_all = route.empty() && !transacted.queues.empty();
     const bool routes_now =
-        message.exchange().empty() || (exchange && route.has_alternate && route.empty());
+        message.exchange().empty() || (exchange && route.has_alternate && has_lost_all);
     if (routes_now && !core.options.compatibility.pins_transaction_routes) {
         Exchange* const from = message.exchange().empty() ? nullptr : exchange;
         const auto& more_keys = transacted.publish.more_keys;
