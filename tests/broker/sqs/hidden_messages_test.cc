@@ -165,6 +165,9 @@ TEST_P(HiddenMessagesTest, IfEmptyCountsADelayedMessageInAnotherShardAtOnce) {
     EXPECT_FALSE(delete_if_empty());
     cluster_.advance(6s);
     remove(receive().at(0));
+    send("b");
+    for (const std::size_t node : {0, 1, 2}) nodes_.node(node).begin(broker::EmptyQueues{});
+    cluster_.advance(2s);
     EXPECT_TRUE(delete_if_empty());
 }
 
