@@ -79,8 +79,11 @@ private:
         if (key == "fail")
             return give(ChannelFailed{
                 kId, publish.channel, amqp::AmqpError{amqp::ReplyCode::not_found, "no"}});
-        if (key == "deleted" && publish.mandatory)
+        if (key == "deleted" && publish.mandatory) {
+            // The session repeats such a message until a timeout.
+            now_.monotonic += Milliseconds(1'000);
             give(ReturnMessage{kId, publish.channel, amqp::ReplyCode::no_route, publish.message});
+        }
         if (const std::uint64_t number = publish.publish_seqno)
             give(Confirm{kId, publish.channel, key == "full", number, number});
     }
@@ -105,7 +108,7 @@ private:
     }
     void give(LaneEffect effect) { ASSERT(session_->on_effects({&effect, 1}, now_) == 1); }
 
-    const Time now_{Milliseconds(1'000), Milliseconds(1'000)};
+    Time now_{Milliseconds(1'000), Milliseconds(1'000)};
     StompConfig config_;
     SessionOptions options_;
     MessagePool pool_;
