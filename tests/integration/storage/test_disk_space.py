@@ -227,20 +227,23 @@ class SmallVolume(BrokerCase):
         self.volume.free()
         self.broker.await_log("disk alarm cleared")
 
+    def await_in_alarm(self, condition, explain):
+        """Keeps the free space just below the limit, even if a compaction frees some meanwhile."""
+        await_true(lambda: self.volume.fill(keep=20 * MB) or condition(), explain)
+
     def test_a_disk_alarm_frees_a_small_share_of_each_table(self):
         for _ in range(40):
             for queue in "abcdef":
                 publish(self.broker, random_bodies(1), queue)
         await_true(lambda: table_bytes(self.broker.data_dir) > 12 * MB, self.broker.log_text)
-        self.volume.fill(keep=20 * MB)
-        self.broker.await_log("disk alarm set")
+        self.await_in_alarm(lambda: "disk alarm set" in self.broker.log_text(),
+                            self.broker.log_text)
         for verb, queue in (("purge_queue", "b"), ("delete_queue", "c")):
             before = table_bytes(self.broker.data_dir)
             subprocess.run([LEVERET, "ctl", "--data-dir", self.broker.data_dir, verb, queue],
                            check=True, capture_output=True)
-            await_true(lambda: table_bytes(self.broker.data_dir) < before - MB,
-                       lambda: f"{verb} frees nothing of {before} bytes")
-            self.volume.fill(keep=20 * MB)
+            self.await_in_alarm(lambda: table_bytes(self.broker.data_dir) < before - MB,
+                                lambda: f"{verb} frees nothing of {before} bytes")
 
     def test_a_broker_starts_without_free_inodes(self):
         bodies = random_bodies(150)
