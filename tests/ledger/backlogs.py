@@ -7,7 +7,8 @@ import time
 from backups import Copy
 from clients import BATCH, Consumer, Publisher, Reconnecting
 from deployment import api, ctl, eventually
-from ledger import Message, Promises
+from deletions import PREFIX, RACING_WAYS, Race
+from ledger import Delivery, Message, Promises
 from movers import Operator
 from queues import clear_policy, set_policy
 from ways_in import Confirms, Target
@@ -305,5 +306,39 @@ class CrowdedBacklog(LimitedBacklog):
         api(scenario.node, "DELETE", f"/queues/%2F/{QUEUE}")
 
 
+class DeletedBacklog(Backlog):
+    """Each message has a queue of its own, which a janitor deletes as empty at the same moment."""
+
+    def prepare(self):
+        scenario = self.scenario
+        self.ledger = scenario.ledger.split_off(PREFIX, Promises(
+            makes_no_copies=False, keeps_acks=False, keeps_order=False))
+        scenario.ledgers.append(self.ledger)
+        numbers = itertools.count(FIRST_NUMBER)
+        self.threads = [Race(scenario, way(), self.ledger, numbers) for way in RACING_WAYS]
+
+    def before_event(self):
+        for race in self.threads:
+            race.start()
+        eventually(lambda: all(race.confirmed for race in self.threads), "each way has won a race")
+
+    def after_event(self):
+        for race in self.threads:
+            race.stop()
+        eventually(self.collect, "the queues of the races are gone")
+
+    def collect(self):
+        """Takes the messages of the remaining queues. Returns true if no queue is left."""
+        node = self.scenario.node
+        queues = [name for name in self.scenario.deployment.lengths() if name.startswith(PREFIX)]
+        for queue in queues:
+            for one in api(node, "POST", f"/queues/%2F/{queue}/get",
+                           {"count": 10, "ackmode": "ack_requeue_true", "encoding": "auto"}):
+                delivery = Delivery(one["payload"].encode(), one["properties"]["headers"]["note"])
+                self.ledger.delivered(delivery, queue, self.ledger.now())
+            api(node, "DELETE", f"/queues/%2F/{queue}")
+        return not queues
+
+
 BACKLOGS = {"none": Backlog, "old": OldBacklog, "acked": AckedBacklog, "uneven": UnevenBacklog,
-            "held": HeldBacklog, "crowded": CrowdedBacklog}
+            "held": HeldBacklog, "crowded": CrowdedBacklog, "deleted": DeletedBacklog}

@@ -82,20 +82,20 @@ class Ledger:
         self._clock = itertools.count(1)
         self._events = []
         self._last_in_order = {}
-        self._queue, self._split_queues = None, set()
+        self._prefix, self._split_prefixes = "", ()
 
-    def split_off(self, queue, promises):
-        """Returns a ledger for that queue alone, which shares the clock, events and faults."""
+    def split_off(self, prefix, promises):
+        """Returns a ledger for the queues with that prefix. It shares clock, events and faults."""
         other = Ledger(promises)
         other.faults, other._clock, other._events = self.faults, self._clock, self._events
-        other._queue = queue
-        self._split_queues.add(queue)
+        other._prefix = prefix
+        self._split_prefixes += (prefix,)
         return other
 
     def own_part(self, found):
         """`found` has the queue of each body. Returns the items that this ledger accounts for."""
         return {body: queue for body, queue in found.items()
-                if self._queue in (None, queue) and queue not in self._split_queues}
+                if queue.startswith(self._prefix) and not queue.startswith(self._split_prefixes)}
 
     def now(self):
         return next(self._clock)

@@ -43,7 +43,9 @@ CONFLICTS = [
     {"event": ("backup",), "mover": BETWEEN_BROKERS},
     # Nor does it have a job that only its worker has.
     {"event": ("backup",), "mover": ("rejected-job",)},
-    # The last release drops moved messages whose IDs it knows.
+    # The last release deletes a queue as empty together with a message that it has just confirmed.
+    {"event": ("upgrade",), "backlog": ("deleted",)},
+    # It drops moved messages whose IDs it knows.
     {"event": ("upgrade",), "queue": DEDUPLICATING, "mover": all_but("mover", "none")},
     # It also acknowledges a job whose result another node could not store.
     {"event": ("upgrade",), "place": ("local", "remote", "two-shards"),

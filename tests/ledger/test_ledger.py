@@ -171,6 +171,9 @@ class Sample(unittest.TestCase):
         self.play(2, "place=remote event=hang-and-kill")
         self.play(2, "place=remote mover=expiry event=hang-and-kill")
 
+    def test_deletions_as_empty_through_a_failover(self):
+        self.play(1, "place=replicated backlog=deleted event=hang-and-kill")
+
     def test_a_shovel_loses_its_destination(self):
         self.play(1, "mover=remote-shovel event=hang-and-kill")
 

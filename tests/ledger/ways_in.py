@@ -175,9 +175,12 @@ class Stomp(WayIn):
     def open(self, nodes):
         self.stomp = stomp_connection(nodes[0])
 
+    def destination(self, target):
+        return f"/exchange/amq.topic/{target.key}"
+
     def publish(self, target, batch, confirm):
         for at, message in enumerate(batch):
-            self.stomp.send("SEND", {"destination": f"/exchange/amq.topic/{target.key}",
+            self.stomp.send("SEND", {"destination": self.destination(target),
                                      "persistent": True, "receipt": at,
                                      **self.headers(target, message)}, message.body)
         for _ in batch:
