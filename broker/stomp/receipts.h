@@ -23,7 +23,6 @@ public:
     [[nodiscard]] std::uint64_t number_publish();
     /// Works like number_publish(), and makes the earlier receipts wait for the publish too.
     [[nodiscard]] std::uint64_t number_repeated_publish() { return repeated_ = number_publish(); }
-    bool awaits_repeats() const { return confirmed_through_ < repeated_; }
     void on_confirm(std::uint64_t first, std::uint64_t last);
     bool has_all_confirms() const { return confirmed_.empty(); }
     bool has_confirms_before(std::uint64_t number) const {

@@ -114,8 +114,14 @@ private:
     std::optional<Bytes> last_receipt_;
     /// This is the number of the first publish that the core has rejected.
     std::optional<std::uint64_t> rejected_;
-    /// Returned messages have been published again without a pause since this time.
-    std::optional<Milliseconds> repeats_since_;
+    /// The repeats of one message at a time are timed, so that none is repeated for ever.
+    struct TimedRepeat {
+        Bytes queue;
+        Milliseconds since;
+        /// This is the number of its latest publish, or 0 in a transaction.
+        std::uint64_t number = 0;
+    };
+    std::optional<TimedRepeat> timed_repeat_;
     /// The reply to this request has the name of a new temporary queue.
     std::uint64_t naming_request_ = 0;
     Subscriptions subscriptions_{context_};

@@ -65,15 +65,19 @@ Checked<MessagePtr> Session::build_message(const Frame& frame, const Destination
 
 void Session::apply(const ReturnMessage& returned) {
     const bool is_of_commit = returned.channel == kCommitChannel;
-    if (!repeats_since_ || (!is_of_commit && !context_.receipts.awaits_repeats()))
-        repeats_since_ = now();
-    if (now() > *repeats_since_ + kRepeatTimeout)
+    const Bytes name(returned.message->routing_key());
+    // A publish that is returned again is confirmed only after its return.
+    if (!timed_repeat_ ||
+        (!is_of_commit && context_.receipts.has_confirms_before(timed_repeat_->number + 1)))
+        timed_repeat_ = {name, now()};
+    const bool is_timed = is_of_commit || name == timed_repeat_->queue;
+    if (is_timed && now() > timed_repeat_->since + kRepeatTimeout)
         return fail({amqp::ReplyCode::not_found, "the queue is deleted as soon as it is declared"});
     if (is_of_commit) return transactions().on_returned(returned.message);
-    const Bytes name(returned.message->routing_key());
     // A frame without headers cannot fail, and gives the defaults if the queue is forgotten.
     context_.request(**context_.remember_queue({}, name));
     const std::uint64_t number = context_.receipts.number_repeated_publish();
+    if (is_timed) timed_repeat_->number = number;
     context_.core.publish(kChannel, number, returned.message, declaration_creates(name));
 }
 
@@ -136,7 +140,7 @@ Done Session::acknowledge(const Frame& frame, Outcome outcome) {
 }
 
 Done Session::end_transaction(const Frame& frame, bool commits) {
-    repeats_since_.reset();
+    timed_repeat_.reset();
     Done done = transactions().end(frame, commits);
     if (transactions().is_committing()) state_ = State::committing;
     return done;
