@@ -161,7 +161,8 @@ void Dispatcher::open(Queue& queue) {
         queue.count_unacked(*entry.message);
         entry.delivered = true;
         ++entry.delivery_count;
-        if (was_delivered) [[unlikely]]
+        // The SQS endpoint stores the count with a lease, when a client has received the message.
+        if (was_delivered && !times_its_own_messages(core_, channel)) [[unlikely]]
             log_redelivery(queue, entry);
         if (queue.duplicates) [[unlikely]]
             hold_id(channel, consumer.slot, consumer.unacked.next_index(), queue.entry, *shown);

@@ -8,6 +8,7 @@
 #include "broker/core/message/death_headers.h"
 #include "broker/core/message/delay.h"
 #include "broker/core/queue/key_table.h"
+#include "broker/core/topology/delay_placement.h"
 #include "broker/core/topology/queue_arguments.h"
 
 #include <algorithm>
@@ -127,6 +128,11 @@ amqp::AmqpResult<void> check_purgeable(const Queue& queue) {
             queue.entry.vhost->name(),
             queue.has_damaged_page ? "restart its node"
                                    : "run 'leveret ctl discard_damaged_messages'")};
+}
+
+bool rejects_delayed_send(const Queue& queue, std::uint64_t body_bytes) {
+    return queue.entry.settings.overflow == Overflow::reject_publish &&
+           over_length(queue, 1, body_bytes);
 }
 
 bool QueueLimits::awaits_transit(const Queue& queue) const {
@@ -352,6 +358,10 @@ bool QueueLimits::has_room_for(const Queue& queue, const Message& message) const
     // That must not drop a message of which no publisher learns anything.
     if (!over_length(queue, 1, message.body().size())) return true;
     if (queue.refuses_when_full && awaits_held(queue)) return true;
+    if (message.provenance() == Provenance::delayed &&
+        queue.entry.settings.overflow == Overflow::reject_publish &&
+        ByteView(message.exchange()) == delay_exchange(queue.entry.name))
+        return true;
     if (!awaits_claims(queue, core_.now.monotonic)) return false;
     // A shovel or a move keeps a rejected message, whereas a dead letter would be lost.
     const bool cannot_return = message.provenance() == Provenance::delayed ||
@@ -407,6 +417,8 @@ std::vector<storage::QueueUid> QueueLimits::run_timers() {
         }
         const auto& expires = queue->entry.settings.expires_ms;
         if (expires && queue->consumers.empty()) {
+            // The SQS endpoint serves its clients without a consumer while it holds messages.
+            if (queue->leased && queue->leased->count > 0) queue->last_used = core_.elapsed();
             const Milliseconds end = queue->last_used + Milliseconds(*expires);
             const bool is_due = end <= core_.elapsed();
             // The consumer of claimed messages may not have attached yet.

@@ -171,6 +171,26 @@ TEST_P(HiddenMessagesTest, IfEmptyCountsADelayedMessageInAnotherShardAtOnce) {
     EXPECT_TRUE(delete_if_empty());
 }
 
+TEST_P(HiddenMessagesTest, ALengthLimitRejectsADelayedMessageOnlyWhenItIsSent) {
+    set_policy(amqp::Table().add_long("max-length", 1).add_string("overflow", "reject-publish"));
+    delay_sends();
+    for (const char* const body : {"a", "b"}) send(body);
+    cluster_.advance(6s);
+    EXPECT_TRUE(cluster_.await(start_send("c")).has_error());
+    EXPECT_EQ(cluster_.counts(1, queue_), "2 0 0");
+}
+
+TEST_P(HiddenMessagesTest, AQueueDoesNotExpireWhileAClientHasOneOfItsMessages) {
+    send("a");
+    const boost::json::array got = receive();
+    set_policy(amqp::Table().add_long("expires", 2000));
+    cluster_.advance(20s);
+    ASSERT_EQ(cluster_.counts(1, queue_), "0 1 0");
+    remove(got.at(0));
+    cluster_.advance(20s);
+    EXPECT_EQ(nodes_.node(0).core().topology().find_vhost("/")->find_queue(queue_), nullptr);
+}
+
 TEST_P(HiddenMessagesTest, AnOperatorsPurgeLeavesOnlyTheMessagesInFlight) {
     for (const char* const body : {"a", "b", "c"}) send(body);
     ASSERT_EQ(receive().size(), 1U);
@@ -183,6 +203,43 @@ TEST_P(HiddenMessagesTest, AnOperatorsPurgeLeavesOnlyTheMessagesInFlight) {
     send("d");
     EXPECT_EQ(receive().at(0).at("Body"), "d");
     EXPECT_TRUE(delete_if_empty());
+}
+
+TEST(PreparedMessages, AFailoverIsNoReceive) {
+    SqsCluster cluster{SqsCluster::Options()};
+    amqp::QueueDeclare queue{.queue = "q.fifo", .durable = true};
+    queue.arguments.add_string("x-queue-type", "quorum");
+    cluster.nodes().client(0).call<amqp::QueueDeclareOk>(1, queue);
+    const auto call = [&](const char* action, boost::json::object fields) {
+        fields["QueueUrl"] = "q.fifo";
+        return cluster.call(1, action, fields);
+    };
+    const auto receive = [&] {
+        return SqsCluster::messages(call(
+            "ReceiveMessage",
+            {{"MaxNumberOfMessages", 2},
+             {"VisibilityTimeout", 300},
+             {"AttributeNames", boost::json::array{"All"}}}));
+    };
+    for (const char* const body : {"a", "b"})
+        call(
+            "SendMessage",
+            {{"MessageBody", body}, {"MessageGroupId", "g"}, {"MessageDeduplicationId", body}});
+    const boost::json::array got = receive();
+    call(
+        "ChangeMessageVisibility",
+        {{"ReceiptHandle", got.at(1).at("ReceiptHandle")}, {"VisibilityTimeout", 0}});
+    for (int failover = 0; failover < 2; ++failover) {
+        ASSERT_TRUE(receive().empty());
+        cluster.advance(1s);
+        const broker::Topology& topology = cluster.nodes().node(1).core().topology();
+        cluster.crash(topology.find_vhost("/")->find_queue("q.fifo")->server.value() - 1);
+        cluster.advance(3s);
+        cluster.heal();
+        cluster.advance(3s);
+    }
+    call("DeleteMessage", {{"ReceiptHandle", got.at(0).at("ReceiptHandle")}});
+    EXPECT_EQ(receive().at(0).at("Attributes").at("ApproximateReceiveCount"), "2");
 }
 
 }  // namespace
