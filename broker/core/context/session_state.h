@@ -32,6 +32,8 @@ struct TransactedPublish {
     std::vector<storage::QueueUid> pinned;
     /// See Route.
     bool has_alternate = false;
+    /// This was Topology::epoch() at the publish.
+    std::uint64_t epoch = 0;
 };
 
 /// The IDs of a channel's unacknowledged messages. See delivery/successors.h.

@@ -43,7 +43,7 @@ public:
     void try_again(Queue& queue);
     /// Dead-letters the message for each queue that rejected it and has reject-publish-dlx.
     void add_rejected(const Enqueued& enqueued);
-    /// Routes a delayed message that has become due. Returns false if it must wait for disk space.
+    /// Routes a delayed message that has become due. Returns false if it must wait.
     bool release_delayed(Queue& queue, const QueuedMessage& entry);
     /// Returns true, and warns, if the CopyBudget holds such a copy back.
     bool lacks_disk(const Route& route, const Message& message, bool is_urgent);

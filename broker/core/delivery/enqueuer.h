@@ -2,6 +2,7 @@
 // nodes, dead letters, moved messages and trace messages all pass through it.
 #pragma once
 
+#include "broker/core/api/tables.h"
 #include "broker/core/context/core_context.h"
 #include "broker/core/context/session_state.h"
 #include "broker/core/delivery/message_refusal.h"
@@ -39,7 +40,8 @@ struct Enqueued {
 /// unroutable then, as it would just after the deletion of these queues.
 inline bool needs_queue(const SessionState& session, const Route& route, const Publish& command) {
     return command.mandatory || route.has_alternate || session.traits.confirm_needs_route ||
-           needs_live_queue(*command.message);
+           needs_live_queue(*command.message) ||
+           (session.traits.stores_state && is_table_name(command.message->exchange()));
 }
 
 /// Returns true if there are queues, and all of them are being deleted as empty.

@@ -11,6 +11,7 @@ void TransactionBuffer::add(ChannelState& channel, Publish& command, const Route
     TransactedPublish& added = channel.transaction.publishes.emplace_back();
     added.publish = std::move(command);
     added.has_alternate = route.has_alternate;
+    added.epoch = core_.topology.epoch();
     const Message& message = *added.publish.message;
     // The vector of publishes may have twice the capacity that it needs.
     std::uint64_t size = 2 * sizeof added + message.charge();

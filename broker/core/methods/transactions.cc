@@ -52,8 +52,10 @@ bool route_at_commit(
     route.has_alternate = transacted.has_alternate;
     // If all its queues have been deleted since the publish, an alternate exchange may get it.
     const bool has_lost_all = route.empty() && !transacted.queues.empty();
+    // The publish has not passed the checks of a later exchange with the same name.
+    const bool is_same_exchange = exchange && exchange->created_in <= transacted.epoch;
     const bool routes_now =
-        message.exchange().empty() || (exchange && route.has_alternate && has_lost_all);
+        message.exchange().empty() || (is_same_exchange && route.has_alternate && has_lost_all);
     if (routes_now && !core.options.compatibility.pins_transaction_routes) {
         Exchange* const from = message.exchange().empty() ? nullptr : exchange;
         const auto& more_keys = transacted.publish.more_keys;
@@ -180,6 +182,12 @@ bool Transactions::may_fail_in_part(ChannelState& channel) {
     Route route;
     for (const TransactedPublish& transacted : channel.transaction.publishes) {
         (void)route_at_commit(core_, *channel.session->vhost, transacted, route);
+        // If its queues are being deleted as empty, such a publish fails instead of being returned.
+        const bool needs_route = transacted.publish.mandatory
+                                     ? channel.session->traits.commit_needs_routes
+                                     : route.has_alternate;
+        if (needs_route && !route.elsewhere.empty() && core_.topology.supports(FeatureLevel::v0_5))
+            return true;
         for (const Queue* const queue : route.queues) {
             // After a failover, the next leader decides again whether the queue is full.
             if (queue->entry.replicated && queue->refuses_when_full &&

@@ -37,6 +37,9 @@ struct RemoteWait {
     bool needs_live_queue = false;
     /// If this waits for one publish of a transaction, its outcome is one of these answers.
     std::shared_ptr<RemoteWait> transaction;
+    /// If all parts pass this message over, its channel gets it back, and the publish succeeds.
+    MessagePtr returnable;
+    ChannelKey channel;
     /// What happens then, when its ticket is durable too. Nothing where nobody cares any more.
     std::optional<Waiter> then;
 };

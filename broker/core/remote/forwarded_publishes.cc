@@ -37,30 +37,31 @@ bool is_deleted(const Topology& topology, storage::QueueUid uid) {
     return uid < topology.next_queue_uid() && topology.find_entry(uid) == nullptr;
 }
 
-/// A message for a deleted queue counts as deleted with it, which cannot be true of an empty queue.
-bool is_for_queues_deleted_as_empty(
-    const CoreContext& core, const std::vector<storage::QueueUid>& uids) {
-    const auto& emptied = core.deleted_as_empty;
-    return !emptied.empty() && core.topology.supports(FeatureLevel::v0_5) &&
-           std::ranges::all_of(uids, [&](storage::QueueUid uid) {
-               return is_deleted(core.topology, uid) &&
-                      std::ranges::find(emptied, uid) != emptied.end();
-           });
+/// Returns true if the queue is deleted, and the message cannot count as deleted with it.
+bool has_missed(const CoreContext& core, storage::QueueUid uid, const Message& message) {
+    if (!is_deleted(core.topology, uid)) return false;
+    // The mover of a message must keep its original, unless a queue elsewhere takes the copy.
+    if (message.provenance() == Provenance::moved) return true;
+    // A queue that an earlier leader has deleted may have had to be empty.
+    const auto& known = core.deleted_with_contents;
+    return core.topology.supports(FeatureLevel::v0_5) &&
+           std::ranges::find(known, uid) == known.end();
 }
 
-/// The mover of such a message must keep its original, unless a queue elsewhere takes the copy.
-bool is_moved_to_deleted_queues(
-    const Topology& topology, const std::vector<storage::QueueUid>& uids, const Message& message) {
-    return message.provenance() == Provenance::moved &&
-           std::ranges::all_of(uids, [&](auto uid) { return is_deleted(topology, uid); });
+/// Returns true if all queues may have passed over the original of a repeated publish.
+bool may_have_passed_over(const CoreContext& core, const ShardPublish& item) {
+    return std::ranges::all_of(item.queues, [&](storage::QueueUid uid) {
+        const Queue* const queue = core.topology.find_queue(uid);
+        return queue ? queue->stays_empty && core.topology.supports(FeatureLevel::v0_5)
+                     : has_missed(core, uid, *item.message);
+    });
 }
 
 }  // namespace
 
 ForwardedPublishes::Published ForwardedPublishes::publish(
     const std::vector<storage::QueueUid>& uids, const MessagePtr& published) {
-    if (is_moved_to_deleted_queues(core_.topology, uids, *published) ||
-        is_for_queues_deleted_as_empty(core_, uids))
+    if (std::ranges::all_of(uids, [&](auto uid) { return has_missed(core_, uid, *published); }))
         return {Acceptance::passed_over};
     std::vector<Queue*> queues = std::exchange(queues_, {});
     // A queue that this node does not know yet, or does not lead, counts as rejecting the message.
@@ -87,8 +88,7 @@ ForwardedPublishes::Published ForwardedPublishes::publish(
         shards_.is_news(item.shard, from, item.mark, core_.commits.messages_added());
     if (!is_news && !writes_table(core_.topology, item)) {
         if (shards_.was_accepted(item.shard, from, item.mark)) return {Acceptance::taken, true};
-        if (is_moved_to_deleted_queues(core_.topology, item.queues, *item.message))
-            return {Acceptance::passed_over, true};
+        if (may_have_passed_over(core_, item)) return {Acceptance::passed_over, true};
         // The log records only the last rejection, so a full queue may have rejected the original.
         std::vector<Queue*> may_have_rejected;
         for (const storage::QueueUid uid : item.queues) {

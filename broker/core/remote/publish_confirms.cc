@@ -3,6 +3,7 @@
 #include "broker/core/context/flow_control.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/delivery/confirms.h"
+#include "broker/core/message/message_copy.h"
 #include "broker/core/remote/remote_mover.h"
 #include "protocol/base/assert.h"
 
@@ -40,10 +41,16 @@ std::optional<AwaitedPublish::Run> take_out(RemoteNode& peer, std::uint64_t numb
     return AwaitedPublish::Run{key, {seqno, seqno}, needs_queue};
 }
 
-/// Counts a part that has passed the message over. Returns true if that fails the publish.
-bool loses_last_taker(RemoteWait& wait) { return wait.takers > 0 && --wait.takers == 0; }
-
 }  // namespace
+
+bool PublishConfirms::pass_over(RemoteWait& wait) {
+    if (wait.takers == 0 || --wait.takers > 0) return false;
+    const ChannelKey& key = wait.channel;
+    if (!wait.returnable || !sessions_.find_channel(key)) return true;
+    core_.effects(key.lane).push_back(ReturnMessage{
+        key.session, key.channel, amqp::ReplyCode::no_route, as_seen(core_.pool, wait.returnable)});
+    return false;
+}
 
 void PublishConfirms::answered(const RemoteWaitPtr& wait, bool refused) {
     ASSERT(wait->awaited > 0);
@@ -134,7 +141,7 @@ void PublishConfirms::finish_publish(AwaitedPublish& done, bool lost) {
     if (const auto* const run = std::get_if<AwaitedPublish::Run>(&done.what))
         send(run->channel, run->seqnos, lost || (done.is_passed_over && run->needs_queue));
     else if (const auto* const wait = std::get_if<RemoteWaitPtr>(&done.what))
-        answered(*wait, lost || (done.is_passed_over && loses_last_taker(**wait)));
+        answered(*wait, lost || (done.is_passed_over && pass_over(**wait)));
     else
         mover_.finish_move(std::get<RemoteMove>(done.what));
 }

@@ -60,6 +60,8 @@ private:
         std::vector<AwaitedPublish> undecided;
     };
 
+    /// Counts a part that has passed the message over. Returns true if that fails the publish.
+    bool pass_over(RemoteWait& wait);
     bool has_transient_queues(cluster::NodeId node) const;
     void decide(Outage& outage, bool lost);
     void send(const ChannelKey& key, Waiter::ConfirmRun run, bool is_nack);

@@ -159,6 +159,11 @@ bool RemotePublishes::publish(
     if (has_own_wait && !refused && count > 0) {
         wait = transaction ? part_of(*transaction) : confirm_when_all(channel, seqno, stored);
         if (parts.needs_queue) count_takers(core_.topology, *wait, *message, takers);
+        // A failed commit could not undo the acks that travel with this publish.
+        if (transaction && command.mandatory && !channel.transaction.settles.empty()) {
+            wait->returnable = message;
+            wait->channel = key_of(channel);
+        }
     }
     send_parts(parts, channel, wait, refused || wait ? 0 : seqno);
     if (may_be_dead && wait) {

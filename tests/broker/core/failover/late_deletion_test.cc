@@ -125,6 +125,133 @@ TEST_P(LateDeletionTest, AQueueThatWasDeletedAsEmptyRejectsWhatWasOnItsWayToItAl
     EXPECT_EQ(client.expect<amqp::BasicAck>().delivery_tag, 2U);
 }
 
+TEST_P(LateDeletionTest, TheNextLeaderRejectsWhatWasOnItsWayToAQueueThatWasDeletedAsEmpty) {
+    home.declare_queue(1, "work");
+    nodes.stall(1, 0);
+    publish_mandatory(client, "", "work");
+    client.publish(1, "", "work", "alone");
+    pass(10);
+    home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
+    pass(100);
+    ASSERT_FALSE(exists());
+    kill_leader();
+    EXPECT_EQ(client.expect<amqp::BasicNack>().delivery_tag, 1U);
+    EXPECT_EQ(client.expect<amqp::BasicAck>().delivery_tag, 2U);
+}
+
+TEST_P(LateDeletionTest, TheNextLeaderRepeatsARejectionWhoseReplyWasLost) {
+    home.declare_queue(1, "work");
+    nodes.hold_metadata(0, true);
+    home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
+    pass(10);
+    nodes.stall(0, 1);
+    publish_mandatory(client, "", "work");
+    pass(100);
+    nodes.hold_metadata(0, false);
+    pass(100);
+    ASSERT_FALSE(exists());
+    kill_leader();
+    client.expect<amqp::BasicNack>();
+}
+
+TEST_P(LateDeletionTest, TheLeaderRepeatsARejectionWhileTheDeletionIsPending) {
+    home.declare_queue(1, "work");
+    nodes.hold_metadata(0, true);
+    home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
+    pass(10);
+    nodes.stall(0, 1);
+    publish_mandatory(client, "", "work");
+    pass(100);
+    nodes.cut(0, 1);
+    nodes.unstall_all();
+    nodes.join(0, 1);
+    pass(1000);
+    client.expect<amqp::BasicNack>();
+}
+
+TEST_P(LateDeletionTest, AWorkerAtAFollowerKeepsItsResultOrItsJob) {
+    amqp::ExchangeDeclare exchange{.exchange = "results", .type = "fanout"};
+    exchange.arguments.add_string("alternate-exchange", "amq.fanout");
+    home.call<amqp::ExchangeDeclareOk>(1, exchange);
+    home.declare_queue(1, "work");
+    bind(home, "work", "results");
+    nodes.hold_metadata(0, true);
+    home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
+    pass(10);
+    for (const bool is_mandatory : {true, false}) {
+        SimClient& worker = nodes.client(1);
+        worker.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+        ASSERT_TRUE(worker.get(1, "q", false));
+        worker.ack(1, 1);
+        worker.publish(1, is_mandatory ? "" : "results", "work", "result", true, is_mandatory);
+        worker.send(1, amqp::TxCommit{});
+        pass(50);
+        if (is_mandatory) {
+            worker.expect<amqp::BasicReturn>();
+            worker.expect<amqp::TxCommitOk>();
+        } else {
+            EXPECT_EQ(worker.expect<amqp::ChannelClose>().reply_code, 406);
+            worker.send(1, amqp::ChannelCloseOk{});
+        }
+    }
+    EXPECT_EQ(rest(), numbers(1, 2));
+}
+
+TEST_P(LateDeletionTest, ACommitDoesNotRouteThroughALaterExchangeOfTheSameName) {
+    amqp::ExchangeDeclare exchange{.exchange = "jobs", .type = "fanout"};
+    exchange.arguments.add_string("alternate-exchange", "amq.fanout");
+    home.call<amqp::ExchangeDeclareOk>(1, exchange);
+    home.declare_queue(1, "work");
+    bind(home, "work", "jobs");
+    SimClient& worker = nodes.client(1);
+    worker.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+    worker.publish(1, "jobs", "", "early");
+    pass(10);
+    home.call<amqp::QueueDeleteOk>(1, amqp::QueueDelete{.queue = "work"});
+    home.call<amqp::ExchangeDeleteOk>(1, amqp::ExchangeDelete{.exchange = "jobs"});
+    exchange.internal = true;
+    home.call<amqp::ExchangeDeclareOk>(1, exchange);
+    bind(home, "q", "jobs");
+    worker.call<amqp::TxCommitOk>(1, amqp::TxCommit{});
+    EXPECT_EQ(rest(), numbers(0, 3));
+}
+
+TEST_P(LateDeletionTest, ADueDelayedMessageWaitsForTheEndOfTheDeletion) {
+    amqp::ExchangeDeclare exchange{
+        .exchange = "later", .type = "x-delayed-message", .durable = true};
+    exchange.arguments.add_string("x-delayed-type", "fanout");
+    exchange.arguments.add_string("alternate-exchange", "amq.fanout");
+    home.call<amqp::ExchangeDeclareOk>(1, exchange);
+    for (const ByteView queue : {"work", "unrouted"}) home.declare_queue(1, queue);
+    bind(home, "work", "later");
+    bind(home, "unrouted", "amq.fanout");
+    amqp::Table headers;
+    headers.add_long("x-delay", 100);
+    amqp::PropertiesBuilder properties;
+    properties.set_headers(headers);
+    home.publish_with(1, "later", "", properties.build(), "due");
+    nodes.hold_metadata(0, true);
+    home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
+    pass(200);
+    nodes.hold_metadata(0, false);
+    pass(1000);
+    ASSERT_FALSE(exists());
+    EXPECT_EQ(rest("unrouted").size(), 1U);
+}
+
+TEST_P(LateDeletionTest, APublishCountsAsEarlierThanADeletionWithoutACondition) {
+    home.declare_queue(1, "work");
+    nodes.stall(1, 0);
+    publish_mandatory(client, "", "work");
+    pass(10);
+    home.send(1, amqp::QueueDelete{.queue = "work"});
+    pass(100);
+    ASSERT_FALSE(exists());
+    nodes.unstall_all();
+    pass(100);
+    client.expect<amqp::BasicAck>();
+}
+
 TEST_P(LateDeletionTest, AQueueThatIsBeingDeletedAsEmptyFailsOnlyWhatNeedsIt) {
     home.declare_queue(1, "work");
     client.declare_queue(1, "other");
