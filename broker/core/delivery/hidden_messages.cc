@@ -39,6 +39,13 @@ bool has_hidden_messages(const CoreContext& core, const Queue& queue) {
            has_delayed_messages(queue.entry, core.wall_ms());
 }
 
+bool has_leased_messages(const Queue& queue) {
+    if (queue.leased && queue.leased->count > 0) return true;
+    // After a start or a failover, the queue holds them until the endpoint takes them over.
+    const ReservedMessages* const held = queue.held.get();
+    return held && (held->awaits() || held->tally().count > held->delayed_count());
+}
+
 MessageTally returning_messages(const Queue& queue) {
     const MessageTally held = queue.held ? queue.held->tally() : MessageTally();
     const MessageTally leased = queue.leased ? *queue.leased : MessageTally();

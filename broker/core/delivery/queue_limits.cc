@@ -418,7 +418,7 @@ std::vector<storage::QueueUid> QueueLimits::run_timers() {
         const auto& expires = queue->entry.settings.expires_ms;
         if (expires && queue->consumers.empty()) {
             // The SQS endpoint serves its clients without a consumer while it holds messages.
-            if (queue->leased && queue->leased->count > 0) queue->last_used = core_.elapsed();
+            if (has_leased_messages(*queue)) queue->last_used = core_.elapsed();
             const Milliseconds end = queue->last_used + Milliseconds(*expires);
             const bool is_due = end <= core_.elapsed();
             // The consumer of claimed messages may not have attached yet.

@@ -441,8 +441,16 @@ std::optional<std::uint64_t> delivery_count(const broker::Message& message) {
 
 std::uint64_t fingerprint_of(const broker::Message& message) {
     const std::hash<ByteView> hash;
-    const ByteView id = amqp_id_of(message);
-    return is_uuid(id) ? hash(id) : std::rotl<std::uint64_t>(hash(id), 1) ^ hash(message.body());
+    const auto pair = [&](ByteView first, ByteView second) {
+        return std::rotl<std::uint64_t>(hash(first), 1) ^ hash(second);
+    };
+    // An AMQP publisher can give the same ID to different messages.
+    std::uint64_t sum = pair(amqp_id_of(message), message.body());
+    const ByteView headers = amqp::Properties(message.properties()).headers().value_or(ByteView());
+    // A delivery can sort the headers, and add or hide those of the broker.
+    for (const auto& [name, value] : amqp::TableView(headers))
+        if (!name.starts_with("x-") && !is_of_delivery(name)) sum += pair(name, value.raw);
+    return sum;
 }
 
 broker::MessagePtr moved_message(

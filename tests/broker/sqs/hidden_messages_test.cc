@@ -184,11 +184,13 @@ TEST_P(HiddenMessagesTest, AQueueDoesNotExpireWhileAClientHasOneOfItsMessages) {
     send("a");
     const boost::json::array got = receive();
     set_policy(amqp::Table().add_long("expires", 2000));
-    cluster_.advance(20s);
+    cluster_.advance(10s);
+    cluster_.crash(0);
+    cluster_.advance(10s);
     ASSERT_EQ(cluster_.counts(1, queue_), "0 1 0");
     remove(got.at(0));
     cluster_.advance(20s);
-    EXPECT_EQ(nodes_.node(0).core().topology().find_vhost("/")->find_queue(queue_), nullptr);
+    EXPECT_EQ(nodes_.node(1).core().topology().find_vhost("/")->find_queue(queue_), nullptr);
 }
 
 TEST_P(HiddenMessagesTest, AnOperatorsPurgeLeavesOnlyTheMessagesInFlight) {
@@ -203,6 +205,39 @@ TEST_P(HiddenMessagesTest, AnOperatorsPurgeLeavesOnlyTheMessagesInFlight) {
     send("d");
     EXPECT_EQ(receive().at(0).at("Body"), "d");
     EXPECT_TRUE(delete_if_empty());
+}
+
+TEST(LateDelete, TellsMessagesWithTheSameIdApart) {
+    SqsCluster cluster{SqsCluster::Options()};
+    broker::SimClient& client = cluster.nodes().client(0);
+    amqp::QueueDeclare queue{.queue = "q", .durable = true};
+    queue.arguments.add_string("x-queue-type", "quorum");
+    client.call<amqp::QueueDeclareOk>(1, queue);
+    for (const auto& [body, step] : {std::pair{"a", 1}, {"b", 2}, {"b", 3}}) {
+        const amqp::Table headers = amqp::Table().add_long("step", step);
+        amqp::PropertiesBuilder properties;
+        properties.set_text(amqp::property::kMessageId, "0f8fad5b-d9cb-469f-a165-70867728950e");
+        client.publish_with(1, "", "q", properties.set_headers(headers).build(), body);
+    }
+    cluster.advance(100ms);
+    const auto receive = [&] {
+        return SqsCluster::messages(cluster.call(
+            0,
+            "ReceiveMessage",
+            {{"QueueUrl", "q"},
+             {"MaxNumberOfMessages", 10},
+             {"MessageAttributeNames", boost::json::array{"All"}}}));
+    };
+    const boost::json::array first = receive();
+    cluster.advance(31s);
+    cluster.call(
+        0,
+        "DeleteMessage",
+        {{"QueueUrl", "q"}, {"ReceiptHandle", first.at(2).at("ReceiptHandle")}});
+    const boost::json::array left = receive();
+    ASSERT_EQ(left.size(), 2U);
+    for (const std::size_t at : {0, 1})
+        EXPECT_EQ(left.at(at).at("MessageAttributes"), first.at(at).at("MessageAttributes"));
 }
 
 TEST(PreparedMessages, AFailoverIsNoReceive) {
