@@ -182,11 +182,9 @@ bool Transactions::may_fail_in_part(ChannelState& channel) {
     Route route;
     for (const TransactedPublish& transacted : channel.transaction.publishes) {
         (void)route_at_commit(core_, *channel.session->vhost, transacted, route);
-        // If its queues are being deleted as empty, such a publish fails instead of being returned.
-        const bool needs_route = transacted.publish.mandatory
-                                     ? channel.session->traits.commit_needs_routes
-                                     : route.has_alternate;
-        if (needs_route && !route.elsewhere.empty() && core_.topology.supports(FeatureLevel::v0_5))
+        // If its queues are being deleted as empty, such a publish must fail the whole commit.
+        if (channel.session->traits.commit_needs_routes && transacted.publish.mandatory &&
+            !route.elsewhere.empty())
             return true;
         for (const Queue* const queue : route.queues) {
             // After a failover, the next leader decides again whether the queue is full.

@@ -169,31 +169,20 @@ TEST_P(LateDeletionTest, TheLeaderRepeatsARejectionWhileTheDeletionIsPending) {
     client.expect<amqp::BasicNack>();
 }
 
-TEST_P(LateDeletionTest, AWorkerAtAFollowerKeepsItsResultOrItsJob) {
-    amqp::ExchangeDeclare exchange{.exchange = "results", .type = "fanout"};
-    exchange.arguments.add_string("alternate-exchange", "amq.fanout");
-    home.call<amqp::ExchangeDeclareOk>(1, exchange);
+TEST_P(LateDeletionTest, ACommitWhoseAcksHaveLeftReturnsItsResult) {
     home.declare_queue(1, "work");
-    bind(home, "work", "results");
     nodes.hold_metadata(0, true);
     home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
     pass(10);
-    for (const bool is_mandatory : {true, false}) {
-        SimClient& worker = nodes.client(1);
-        worker.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
-        ASSERT_TRUE(worker.get(1, "q", false));
-        worker.ack(1, 1);
-        worker.publish(1, is_mandatory ? "" : "results", "work", "result", true, is_mandatory);
-        worker.send(1, amqp::TxCommit{});
-        pass(50);
-        if (is_mandatory) {
-            worker.expect<amqp::BasicReturn>();
-            worker.expect<amqp::TxCommitOk>();
-        } else {
-            EXPECT_EQ(worker.expect<amqp::ChannelClose>().reply_code, 406);
-            worker.send(1, amqp::ChannelCloseOk{});
-        }
-    }
+    SimClient& worker = nodes.client(1);
+    worker.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+    ASSERT_TRUE(worker.get(1, "q", false));
+    worker.ack(1, 1);
+    publish_mandatory(worker, "", "work");
+    worker.send(1, amqp::TxCommit{});
+    pass(50);
+    worker.expect<amqp::BasicReturn>();
+    worker.expect<amqp::TxCommitOk>();
     EXPECT_EQ(rest(), numbers(1, 2));
 }
 
