@@ -259,7 +259,10 @@ bool DeadLetters::release_delayed(Queue& queue, const QueuedMessage& entry) {
     const MessagePtr copy = after_delay(core_.pool, *entry.message);
     const Route route = find_targets(queue, &queue.delayed->exchange(), *copy, nullptr, nullptr);
     // The message is routed again when a pending deletion has been applied or cancelled.
-    if (std::ranges::any_of(route.queues, &Queue::stays_empty)) return false;
+    const auto stays_empty = [](const QueueEntry* one) { return contents_of(*one).stays_empty; };
+    if (std::ranges::any_of(route.queues, &Queue::stays_empty) ||
+        std::ranges::any_of(route.elsewhere, stays_empty))
+        return false;
     if (lacks_disk(route, *copy, true)) return false;
     if (core_.observer) core_.observer->on_forwarded(queue.entry, *copy, route);
     core_.copies.charge(route, *copy);

@@ -211,7 +211,9 @@ TEST_P(LateDeletionTest, ADueDelayedMessageWaitsForTheEndOfTheDeletion) {
     exchange.arguments.add_string("x-delayed-type", "fanout");
     exchange.arguments.add_string("alternate-exchange", "amq.fanout");
     home.call<amqp::ExchangeDeclareOk>(1, exchange);
-    for (const ByteView queue : {"work", "unrouted"}) home.declare_queue(1, queue);
+    // A queue that is not durable is outside the delay queue's shard.
+    home.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "work"});
+    home.declare_queue(1, "unrouted");
     bind(home, "work", "later");
     bind(home, "unrouted", "amq.fanout");
     amqp::Table headers;
