@@ -42,6 +42,16 @@ void split_off_other_logs(Route& route, const QueueEntry& from) {
     });
 }
 
+/// Returns true if a queue that this node is deleting as empty would lose a message, which an
+/// alternate exchange may get after the deletion, or the queue itself if a failover cancels that.
+bool awaits_deletion(const Route& route) {
+    const auto loses = [&](const QueueEntry* queue) {
+        return contents_of(*queue).stays_empty && (route.has_alternate || queue->replicated);
+    };
+    return std::ranges::any_of(route.elsewhere, loses) ||
+           std::ranges::any_of(route.queues, [&](const Queue* one) { return loses(&one->entry); });
+}
+
 }  // namespace
 
 void DeadLetters::discard(Queue& queue, QueuedMessage entry, DeathReason reason) {
@@ -258,11 +268,7 @@ void DeadLetters::add_rejected(const Enqueued& enqueued) {
 bool DeadLetters::release_delayed(Queue& queue, const QueuedMessage& entry) {
     const MessagePtr copy = after_delay(core_.pool, *entry.message);
     const Route route = find_targets(queue, &queue.delayed->exchange(), *copy, nullptr, nullptr);
-    // The message is routed again when a pending deletion has been applied or cancelled.
-    const auto stays_empty = [](const QueueEntry* one) { return contents_of(*one).stays_empty; };
-    if (std::ranges::any_of(route.queues, &Queue::stays_empty) ||
-        std::ranges::any_of(route.elsewhere, stays_empty))
-        return false;
+    if (awaits_deletion(route)) return false;
     if (lacks_disk(route, *copy, true)) return false;
     if (core_.observer) core_.observer->on_forwarded(queue.entry, *copy, route);
     core_.copies.charge(route, *copy);

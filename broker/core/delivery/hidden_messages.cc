@@ -8,15 +8,19 @@ namespace lvt::broker {
 
 namespace {
 
-/// Returns true if the SQS endpoint holds a message that is not in flight at a client.
-bool has_prepared_messages(const Queue& queue, Milliseconds elapsed) {
-    bool found = false;
+/// Counts those messages of the SQS endpoint that are in flight at a client.
+std::uint64_t count_in_flight(const Queue& queue, Milliseconds elapsed) {
+    std::uint64_t count = 0;
     for (const Consumer& consumer : queue.leasing) {
         consumer.unacked.for_each([&](const Unacked& one) {
-            found = found || one.is_retry || one.handed_out_at <= elapsed;
+            if (!one.is_retry && one.handed_out_at > elapsed) ++count;
         });
     }
-    return found;
+    return count;
+}
+
+bool has_prepared_messages(const Queue& queue, Milliseconds elapsed) {
+    return queue.leased && queue.leased->count > count_in_flight(queue, elapsed);
 }
 
 bool has_delayed_messages(const QueueEntry& queue, std::uint64_t now_ms) {
@@ -39,8 +43,8 @@ bool has_hidden_messages(const CoreContext& core, const Queue& queue) {
            has_delayed_messages(queue.entry, core.wall_ms());
 }
 
-bool has_leased_messages(const Queue& queue) {
-    if (queue.leased && queue.leased->count > 0) return true;
+bool has_running_lease(const Queue& queue, Milliseconds elapsed) {
+    if (count_in_flight(queue, elapsed) > 0) return true;
     // After a start or a failover, the queue holds them until the endpoint takes them over.
     const ReservedMessages* const held = queue.held.get();
     return held && (held->awaits() || held->tally().count > held->delayed_count());

@@ -10,8 +10,8 @@ namespace lvt::broker {
 /// queue, messages that the SQS endpoint has prepared for later receives, or delayed SQS messages.
 bool has_hidden_messages(const CoreContext& core, const Queue& queue);
 
-/// Returns true if the SQS endpoint or one of its clients has a message of the queue.
-bool has_leased_messages(const Queue& queue);
+/// Returns true if a message of the queue is in flight at an SQS client.
+bool has_running_lease(const Queue& queue, Milliseconds elapsed);
 
 /// Measures the messages that become ready again by a timer: the retries, and all that the SQS
 /// endpoint or its clients hold.

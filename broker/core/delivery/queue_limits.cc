@@ -131,7 +131,7 @@ amqp::AmqpResult<void> check_purgeable(const Queue& queue) {
 }
 
 bool rejects_delayed_send(const Queue& queue, std::uint64_t body_bytes) {
-    return queue.entry.settings.overflow == Overflow::reject_publish &&
+    return queue.entry.settings.overflow == Overflow::reject_publish && !awaits_held(queue) &&
            over_length(queue, 1, body_bytes);
 }
 
@@ -417,8 +417,9 @@ std::vector<storage::QueueUid> QueueLimits::run_timers() {
         }
         const auto& expires = queue->entry.settings.expires_ms;
         if (expires && queue->consumers.empty()) {
-            // The SQS endpoint serves its clients without a consumer while it holds messages.
-            if (has_leased_messages(*queue)) queue->last_used = core_.elapsed();
+            const Milliseconds unused_for = core_.elapsed() - queue->last_used;
+            if (unused_for >= Milliseconds(*expires) && has_running_lease(*queue, core_.elapsed()))
+                queue->last_used = core_.elapsed();
             const Milliseconds end = queue->last_used + Milliseconds(*expires);
             const bool is_due = end <= core_.elapsed();
             // The consumer of claimed messages may not have attached yet.

@@ -65,6 +65,9 @@ constexpr Milliseconds kBehindFor{20};
                 std::max(channel.last_acked_ordinal.value_or(0), unacked.ordinal);
         }
         if (!queue) return;
+        // An SQS worker has no consumer, so its deletes count as uses for x-expires.
+        if (queue->leased && command.outcome == Outcome::ack) [[unlikely]]
+            queue->last_used = core_.elapsed();
         if (queue->entry.replicated && command.outcome != Outcome::requeue) [[unlikely]]
             keep_outcome(core_, channel, *queue, unacked.entry, command.outcome);
         if (command.outcome == Outcome::requeue && unacked.is_retry) {

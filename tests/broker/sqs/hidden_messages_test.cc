@@ -189,6 +189,8 @@ TEST_P(HiddenMessagesTest, AQueueDoesNotExpireWhileAClientHasOneOfItsMessages) {
     cluster_.advance(10s);
     ASSERT_EQ(cluster_.counts(1, queue_), "0 1 0");
     remove(got.at(0));
+    cluster_.advance(1900ms);
+    ASSERT_EQ(cluster_.counts(1, queue_), "0 0 0");
     cluster_.advance(20s);
     EXPECT_EQ(nodes_.node(1).core().topology().find_vhost("/")->find_queue(queue_), nullptr);
 }
