@@ -1,6 +1,25 @@
 #include "broker/sqs/queues/lapsed_leases.h"
 
+#include "protocol/amqp/properties.h"
+
+#include <bit>
+#include <functional>
+
 namespace lvt::sqs {
+
+std::uint64_t fingerprint_of(const broker::Message& message) {
+    const std::hash<ByteView> hash;
+    const auto pair = [&](ByteView first, ByteView second) {
+        return std::rotl<std::uint64_t>(hash(first), 1) ^ hash(second);
+    };
+    const amqp::Properties properties(message.properties());
+    // An AMQP publisher can give the same ID to different messages.
+    std::uint64_t sum = pair(properties.message_id().value_or(""), message.body());
+    // A delivery can sort the headers, and add or hide those of the broker.
+    for (const auto& [name, value] : amqp::TableView(properties.headers().value_or(ByteView())))
+        if (!name.starts_with("x-") && name != "BCC") sum += pair(name, value.raw);
+    return sum;
+}
 
 LastReceive& LapsedLeases::add(const LastReceive& receive) {
     if (const auto old = by_secret_.find(receive.receipt.secret); old != by_secret_.end())

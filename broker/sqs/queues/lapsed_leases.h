@@ -2,6 +2,7 @@
 // message is back in its queue, but its receipt handle stays valid until it is received again.
 #pragma once
 
+#include "broker/core/message/message.h"
 #include "broker/sqs/queues/lease_book.h"
 
 #include <list>
@@ -11,6 +12,9 @@
 #include <unordered_map>
 
 namespace lvt::sqs {
+
+/// Returns a hash of the ID, the body and the headers, which all deliveries of a message share.
+[[nodiscard]] std::uint64_t fingerprint_of(const broker::Message& message);
 
 /// The latest receive of a message.
 struct LastReceive {

@@ -12,7 +12,6 @@
 
 #include <algorithm>
 #include <bit>
-#include <functional>
 #include <map>
 
 namespace lvt::sqs {
@@ -437,20 +436,6 @@ std::optional<std::uint64_t> delivery_count(const broker::Message& message) {
     const auto value = header_of(message, kDeliveryCount);
     const auto count = value ? value->integer() : std::nullopt;
     return count && *count >= 0 ? std::optional(static_cast<std::uint64_t>(*count)) : std::nullopt;
-}
-
-std::uint64_t fingerprint_of(const broker::Message& message) {
-    const std::hash<ByteView> hash;
-    const auto pair = [&](ByteView first, ByteView second) {
-        return std::rotl<std::uint64_t>(hash(first), 1) ^ hash(second);
-    };
-    // An AMQP publisher can give the same ID to different messages.
-    std::uint64_t sum = pair(amqp_id_of(message), message.body());
-    const ByteView headers = amqp::Properties(message.properties()).headers().value_or(ByteView());
-    // A delivery can sort the headers, and add or hide those of the broker.
-    for (const auto& [name, value] : amqp::TableView(headers))
-        if (!name.starts_with("x-") && !is_of_delivery(name)) sum += pair(name, value.raw);
-    return sum;
 }
 
 broker::MessagePtr moved_message(

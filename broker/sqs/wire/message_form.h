@@ -55,8 +55,6 @@ void write_received(
 [[nodiscard]] Bytes first_death_queue(const broker::Message& message);
 /// Returns how often a quorum queue has delivered the message before.
 [[nodiscard]] std::optional<std::uint64_t> delivery_count(const broker::Message& message);
-/// Returns a hash of the ID, the body and the headers, which all deliveries of a message share.
-[[nodiscard]] std::uint64_t fingerprint_of(const broker::Message& message);
 
 /// The queue that a message moves to.
 struct MoveTarget {
