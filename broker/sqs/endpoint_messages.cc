@@ -1,5 +1,4 @@
 // The endpoint's actions on messages: send, receive, delete and change visibility.
-#include "broker/core/delivery/queue_limits.h"
 #include "broker/core/topology/delay_placement.h"
 #include "broker/core/topology/virtual_host.h"
 #include "broker/session/amqp_call.h"
@@ -197,9 +196,6 @@ std::optional<ApiError> Endpoint::send_one(
     } else {
         sent.message_id = uuid_of({parts_.random.next(), parts_.random.next()});
     }
-    if (const broker::QueueEntry* const later = delay_s > 0 ? find(queue) : nullptr;
-        later && broker::rejects_delayed_send(contents_of(*later), entry.body.size()))
-        return error_of_publish(PublishEnd::refused);
     envelope.routing_key = queue;
     envelope.message_id = sent.message_id;
     envelope.sequence_number = sent.sequence_text();

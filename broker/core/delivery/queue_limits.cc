@@ -77,6 +77,25 @@ bool awaits_held(const Queue& queue) {
     return queue.held && queue.held->awaits() && !queue.is_damaged();
 }
 
+/// Such a message was confirmed as a message of this queue, and has only waited elsewhere.
+bool is_own_delayed_message(const Queue& queue, const Message& message) {
+    return message.provenance() == Provenance::delayed &&
+           ByteView(message.exchange()) == delay_exchange(queue.entry.name);
+}
+
+/// Returns true if a message that the full queue rejects goes nowhere else.
+bool drops_rejected(const QueueSettings& settings) {
+    return settings.overflow == Overflow::reject_publish ||
+           (settings.overflow == Overflow::reject_publish_dlx && !settings.dead_letter_exchange);
+}
+
+/// Returns when the queue expires. An SQS message that is in flight at that time counts as a use.
+Milliseconds end_of_use(Queue& queue, Milliseconds expires, Milliseconds elapsed) {
+    if (queue.last_used + expires <= elapsed && has_running_lease(queue, elapsed))
+        queue.last_used = elapsed;
+    return queue.last_used + expires;
+}
+
 /// Considers the first message of each priority.
 std::optional<std::uint64_t> next_expiry(const Queue& queue) {
     std::optional<std::uint64_t> next;
@@ -128,11 +147,6 @@ amqp::AmqpResult<void> check_purgeable(const Queue& queue) {
             queue.entry.vhost->name(),
             queue.has_damaged_page ? "restart its node"
                                    : "run 'leveret ctl discard_damaged_messages'")};
-}
-
-bool rejects_delayed_send(const Queue& queue, std::uint64_t body_bytes) {
-    return queue.entry.settings.overflow == Overflow::reject_publish && !awaits_held(queue) &&
-           over_length(queue, 1, body_bytes);
 }
 
 bool QueueLimits::awaits_transit(const Queue& queue) const {
@@ -358,10 +372,7 @@ bool QueueLimits::has_room_for(const Queue& queue, const Message& message) const
     // That must not drop a message of which no publisher learns anything.
     if (!over_length(queue, 1, message.body().size())) return true;
     if (queue.refuses_when_full && awaits_held(queue)) return true;
-    if (message.provenance() == Provenance::delayed &&
-        queue.entry.settings.overflow == Overflow::reject_publish &&
-        ByteView(message.exchange()) == delay_exchange(queue.entry.name))
-        return true;
+    if (is_own_delayed_message(queue, message) && drops_rejected(queue.entry.settings)) return true;
     if (!awaits_claims(queue, core_.now.monotonic)) return false;
     // A shovel or a move keeps a rejected message, whereas a dead letter would be lost.
     const bool cannot_return = message.provenance() == Provenance::delayed ||
@@ -417,10 +428,7 @@ std::vector<storage::QueueUid> QueueLimits::run_timers() {
         }
         const auto& expires = queue->entry.settings.expires_ms;
         if (expires && queue->consumers.empty()) {
-            const Milliseconds unused_for = core_.elapsed() - queue->last_used;
-            if (unused_for >= Milliseconds(*expires) && has_running_lease(*queue, core_.elapsed()))
-                queue->last_used = core_.elapsed();
-            const Milliseconds end = queue->last_used + Milliseconds(*expires);
+            const Milliseconds end = end_of_use(*queue, Milliseconds(*expires), core_.elapsed());
             const bool is_due = end <= core_.elapsed();
             // The consumer of claimed messages may not have attached yet.
             if (is_due && !refuses_clients_ && !queue->claimed && !owes_dead_letters(*queue)) {

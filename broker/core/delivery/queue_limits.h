@@ -21,9 +21,6 @@ bool awaits_claims(const Queue& queue, Milliseconds now);
 bool must_delay_purge(const Queue& queue, Milliseconds now);
 /// Fails if damage keeps the queue from reading such messages, so that waiting would not help.
 amqp::AmqpResult<void> check_purgeable(const Queue& queue);
-/// Returns true if the queue's limit rejects a delayed SQS message with this body. The limit applies
-/// when the message is sent, because no client could learn of a rejection when it is due.
-bool rejects_delayed_send(const Queue& queue, std::uint64_t body_bytes);
 
 class QueueLimits {
 public:

@@ -171,13 +171,18 @@ TEST_P(HiddenMessagesTest, IfEmptyCountsADelayedMessageInAnotherShardAtOnce) {
     EXPECT_TRUE(delete_if_empty());
 }
 
-TEST_P(HiddenMessagesTest, ALengthLimitRejectsADelayedMessageOnlyWhenItIsSent) {
+TEST_P(HiddenMessagesTest, AFullQueueTakesItsDelayedMessages) {
     set_policy(amqp::Table().add_long("max-length", 1).add_string("overflow", "reject-publish"));
     delay_sends();
     for (const char* const body : {"a", "b"}) send(body);
     cluster_.advance(6s);
-    EXPECT_TRUE(cluster_.await(start_send("c")).has_error());
-    EXPECT_EQ(cluster_.counts(1, queue_), "2 0 0");
+    ASSERT_EQ(cluster_.counts(1, queue_), "2 0 0");
+    // Without a dead-letter exchange, this overflow would drop the message too.
+    set_policy(
+        amqp::Table().add_long("max-length", 1).add_string("overflow", "reject-publish-dlx"));
+    send("c");
+    cluster_.advance(6s);
+    EXPECT_EQ(cluster_.counts(1, queue_), "3 0 0");
 }
 
 TEST_P(HiddenMessagesTest, AQueueDoesNotExpireWhileAClientHasOneOfItsMessages) {
