@@ -45,4 +45,24 @@ bool ShardPlace::change(NodeId node, ShardPart part) {
     return follows;
 }
 
+bool ShardPlace::note_lease(Milliseconds until, Milliseconds now) {
+    const bool had_lease = leader_lease_until > now;
+    const bool was_confirmed = is_leader_confirmed(now);
+    leader_lease_until = until;
+    if (until > now || until == Milliseconds(0))
+        leases_late_since.reset();
+    else if (!leases_late_since)
+        leases_late_since = now;
+    return until > now ? !had_lease : !was_confirmed && is_leader_confirmed(now);
+}
+
+bool ShardPlace::is_leader_confirmed(Milliseconds now) const {
+    // A leader that was paused or cut off gets only replies to messages from before that time.
+    constexpr Milliseconds kRepliesFor{1000};
+    constexpr Milliseconds kLatestReply{2000};
+    if (leader_lease_until > now) return true;
+    return leases_late_since && leader_lease_until > *leases_late_since + kRepliesFor &&
+           now < leader_lease_until + kLatestReply;
+}
+
 }  // namespace lvt::broker

@@ -6,6 +6,7 @@
 #include "protocol/base/clock.h"
 
 #include <cstdint>
+#include <optional>
 #include <vector>
 
 namespace lvt::broker {
@@ -51,6 +52,12 @@ struct ShardPlace {
         server = node;
         ++leader_changes;
     }
+    /// Records the end of this leader's lease, which is 0 if it has none. Returns true if the lease
+    /// has begun, or is_leader_confirmed() has become true.
+    bool note_lease(Milliseconds until, Milliseconds now);
+    /// Returns true if this leader has its lease, or if a majority has kept replying to it for a
+    /// second, but too slowly for a lease.
+    bool is_leader_confirmed(Milliseconds now) const;
 
     /// The list includes the members that have left.
     std::vector<Member> members;
@@ -63,6 +70,8 @@ struct ShardPlace {
     /// If this node leads, no other node can lead before this monotonic time. A message that is
     /// delivered later might be delivered twice.
     Milliseconds leader_lease_until{0};
+    /// Since this monotonic time, each lease has ended before this leader has learned of it.
+    std::optional<Milliseconds> leases_late_since;
     /// This node leads, and waits for the consumers of the previous leader to attach.
     bool attaching = false;
 };

@@ -115,8 +115,8 @@ struct CoreContext {
     Milliseconds pending_acks_since{0};
     /// These channels wait for a shard leader (see LeaderWait). Some may be closed by now.
     std::vector<ChannelKey> awaiting_leader;
-    /// These are the latest queues that this node has led until their deletion, apart from those
-    /// that had to be empty. Other nodes may still route messages to them.
+    /// These are the latest queues that the cluster's log has deleted without the condition
+    /// if-empty. Other nodes may still route messages to them.
     std::deque<storage::QueueUid> deleted_with_contents;
     /// This has the monotonic time when placement_for() first found each shard without a leader.
     std::map<cluster::NodeId, Milliseconds> leaderless_since;

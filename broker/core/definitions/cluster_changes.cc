@@ -18,6 +18,21 @@ namespace {
 /// This limits the wait for a node that hangs or is cut off. A healthy one needs about 1 ms.
 constexpr Milliseconds kOthersTimeout{1000};
 
+/// Records the queues that the request deletes with their messages, if this node leads them or may
+/// lead their shard later.
+void remember_deletions(CoreContext& core, const ChangeDefinitions& request) {
+    constexpr std::size_t kRememberedDeletions = 4096;
+    for (const MetadataCommand& command : request.commands) {
+        const auto* const deletion = std::get_if<DeleteQueue>(&command);
+        const QueueEntry* const queue =
+            deletion ? core.topology.find_entry(deletion->uid) : nullptr;
+        if (!queue || !(queue->here ? !queue->here->stays_empty : queue->replicated)) continue;
+        core.deleted_with_contents.push_back(queue->uid);
+        if (core.deleted_with_contents.size() > kRememberedDeletions)
+            core.deleted_with_contents.pop_front();
+    }
+}
+
 }  // namespace
 
 void ClusterChanges::on_committed(const std::vector<ClusterEntry>& entries) {
@@ -130,6 +145,7 @@ void ClusterChanges::apply_entry(const ClusterEntry& entry) {
         return;
     const bool own = entry.origin == core_.node.id && entry.starts == core_.node.starts;
     auto request = decode_proposal(entry.command);
+    const bool is_if_empty = request.has_value() && is_marked_if_empty(*request);
     const bool is_outdated = request.has_value() && !pass_fence(core_.topology, *request);
     if (is_outdated) request->commands.clear();
     std::optional<Proposal> proposal;
@@ -150,6 +166,7 @@ void ClusterChanges::apply_entry(const ClusterEntry& entry) {
         std::erase_if(request->commands, [this](const MetadataCommand& command) {
             return is_stale_migration(core_.topology, command);
         });
+        if (!is_if_empty) remember_deletions(core_, *request);
         if (proposal) request->user = proposal->user;
         core_.events.applies_own_proposal = own;
         outcome = definitions_.define_all(*request, client);
@@ -284,7 +301,7 @@ void ClusterChanges::propose_for(
 
 bool ClusterChanges::can_judge(const QueueEntry& entry) const {
     return peers_.reaches_majority() &&
-           (!entry.shard || entry.shard->leader_lease_until > core_.now.monotonic);
+           (!entry.shard || entry.shard->is_leader_confirmed(core_.now.monotonic));
 }
 
 ChangeDefinitions ClusterChanges::begin_deletion(QueueEntry& entry, bool is_conditional) const {

@@ -253,10 +253,6 @@ void Definitions::drop_queue(QueueEntry& entry) {
     if (entry.here) {
         drop_consumers(*entry.here);
         ++core_.stats.queues_deleted;
-        constexpr std::size_t kRememberedDeletions = 4096;
-        if (!entry.here->stays_empty) core_.deleted_with_contents.push_back(entry.uid);
-        if (core_.deleted_with_contents.size() > kRememberedDeletions)
-            core_.deleted_with_contents.pop_front();
         waiting = forget(*entry.here);
     }
     if (entry.persistent) forget_parameters(entry.uid);

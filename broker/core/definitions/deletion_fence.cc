@@ -7,6 +7,7 @@ namespace lvt::broker {
 namespace {
 
 constexpr ByteView kFencePrefix("\0leader\0", 8);
+constexpr ByteView kIfEmptyMark("\0if-empty", 9);
 
 Bytes fence_name(cluster::NodeId shard) {
     return Bytes(kFencePrefix) + std::to_string(shard.value());
@@ -33,14 +34,22 @@ ChangeDefinitions fenced_deletion(const Topology& topology, const QueueEntry& qu
     if (queue.replicated && topology.supports(FeatureLevel::v0_5)) {
         const Bytes name = fence_name(queue.home);
         request.commands.emplace_back(PutGlobalParameter{name, stored_fence(topology, name)});
+        if (contents_of(queue).stays_empty)
+            request.commands.emplace_back(PutGlobalParameter{Bytes(kIfEmptyMark), {}});
     }
     return request;
 }
 
+bool is_marked_if_empty(const ChangeDefinitions& request) {
+    if (request.commands.size() != 3) return false;
+    const auto* const mark = std::get_if<PutGlobalParameter>(&request.commands.back());
+    return mark && ByteView(mark->name) == kIfEmptyMark;
+}
+
 storage::QueueUid fenced_queue(const ChangeDefinitions& request) {
-    if (request.commands.size() != 2) return {};
+    if (request.commands.size() != (is_marked_if_empty(request) ? 3U : 2U)) return {};
     const auto* const deletion = std::get_if<DeleteQueue>(&request.commands.front());
-    const auto* const fence = std::get_if<PutGlobalParameter>(&request.commands.back());
+    const auto* const fence = std::get_if<PutGlobalParameter>(&request.commands[1]);
     if (!deletion || !fence || !fence->name.starts_with(kFencePrefix)) return {};
     return deletion->uid;
 }
@@ -48,8 +57,8 @@ storage::QueueUid fenced_queue(const ChangeDefinitions& request) {
 bool pass_fence(const Topology& topology, ChangeDefinitions& request) {
     const storage::QueueUid queue = fenced_queue(request);
     if (queue == storage::QueueUid()) return true;
-    const auto known = std::get<PutGlobalParameter>(request.commands.back());
-    request.commands.pop_back();
+    const auto known = std::get<PutGlobalParameter>(request.commands[1]);
+    request.commands.resize(1);
     // Even the deleting node's own takeover counts as a change, because it may be just as late.
     return !topology.find_entry(queue) || stored_fence(topology, known.name) == known.value;
 }

@@ -17,10 +17,14 @@ ChangeDefinitions takeover_fence(cluster::NodeId shard, cluster::NodeId leader, 
 /// Returns a deletion that is valid only until the next takeover is applied.
 ChangeDefinitions fenced_deletion(const Topology& topology, const QueueEntry& queue);
 
+/// Returns true for a fenced deletion with the condition if-empty. The mark tells the next leader
+/// that a publish which is still on its way does not count as deleted with the queue.
+bool is_marked_if_empty(const ChangeDefinitions& request);
+
 /// Returns the queue of a fenced deletion, and 0 for any other request.
 storage::QueueUid fenced_queue(const ChangeDefinitions& request);
 
-/// Removes the fence from a deletion. Returns false if the deletion is outdated and the queue still
+/// Removes the fence and the mark from a deletion. Returns false if the deletion is outdated and the queue still
 /// exists. Any other request passes unchanged.
 bool pass_fence(const Topology& topology, ChangeDefinitions& request);
 

@@ -81,9 +81,11 @@ bool wait_for_consumers(
 
 /// A lease lapses briefly in each change of leader, so the method waits for it.
 Done wait_for_lease(
-    Sessions& sessions, Dispatcher& dispatcher, ChannelState& channel, Queue& queue,
-    const amqp::QueueDelete& method) {
-    if (sessions.is_draining() || !dispatcher.is_held_back(queue)) return no_majority_error();
+    Sessions& sessions, ChannelState& channel, Queue& queue, const amqp::QueueDelete& method,
+    Milliseconds now) {
+    const ShardPlace* const shard = queue.entry.shard;
+    if (sessions.is_draining() || !shard || shard->is_leader_confirmed(now))
+        return no_majority_error();
     sessions.wait_for_queue(channel, queue, perform_again(channel, method));
     return {};
 }
@@ -403,7 +405,7 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
     if (method.if_empty && (ready > 0 || has_hidden_messages(core_, queue)))
         return refuse("not empty");
     if ((method.if_empty || method.if_unused) && !changes_.can_judge(*entry))
-        return wait_for_lease(sessions_, dispatcher_, channel, *entry->here, method);
+        return wait_for_lease(sessions_, channel, *entry->here, method, core_.now.monotonic);
     // A large number of bindings is removed over several turns first, so that no client sees a
     // half-deleted queue. A condition could fail in a later turn, when they are gone.
     if (!core_.clustered() && !sessions_.is_draining() && !method.if_empty && !method.if_unused &&

@@ -42,7 +42,7 @@ bool has_missed(const CoreContext& core, storage::QueueUid uid, const Message& m
     if (!is_deleted(core.topology, uid)) return false;
     // The mover of a message must keep its original, unless a queue elsewhere takes the copy.
     if (message.provenance() == Provenance::moved) return true;
-    // A queue that an earlier leader has deleted may have had to be empty.
+    // A deletion that this node has not seen in the log may have had the condition if-empty.
     const auto& known = core.deleted_with_contents;
     return core.topology.supports(FeatureLevel::v0_5) &&
            std::ranges::find(known, uid) == known.end();

@@ -170,8 +170,7 @@ void Topology::note_voters(cluster::NodeId shard, const std::vector<cluster::Nod
 }
 
 bool Topology::note_surely_served(cluster::NodeId shard, Milliseconds until, Milliseconds now) {
-    ShardPlace& place = shards_.at(shard);
-    return std::exchange(place.leader_lease_until, until) <= now && until > now;
+    return shards_.at(shard).note_lease(until, now);
 }
 
 void Topology::set_server(cluster::NodeId shard, cluster::NodeId node) {

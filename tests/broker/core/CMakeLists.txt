@@ -96,6 +96,7 @@ leveret_test(core_simulation_test
         ShardSimulation.KeepsItsPromises)
 leveret_test(core_unit_test
     SOURCES
+        api/shard_place_test.cc
         api/stats_history_test.cc
         commit/recovery_test.cc
         commit/waiters_test.cc
