@@ -31,10 +31,11 @@ void count_published(
 }
 
 void count_unroutable(ChannelState& channel, bool mandatory) {
-    PublishStats& vhost = channel.session->vhost->stats.publishes;
-    ++(mandatory ? channel.stats.publishes.return_unroutable
-                 : channel.stats.publishes.drop_unroutable);
-    ++(mandatory ? vhost.return_unroutable : vhost.drop_unroutable);
+    const auto counter =
+        mandatory ? &PublishStats::return_unroutable : &PublishStats::drop_unroutable;
+    ++(channel.stats.publishes.*counter);
+    // The virtual host is null if it has been deleted.
+    if (VirtualHost* const vhost = channel.session->vhost) ++(vhost->stats.publishes.*counter);
 }
 
 void count_confirmed(ChannelState& channel, std::uint64_t count) {

@@ -1,9 +1,10 @@
-// Sends publisher confirms to a client. Confirms of replicated and remote queues wait in
-// remote/publish_confirms first.
+// Sends publisher confirms and returned messages to a client. Confirms of replicated and remote
+// queues wait in remote/publish_confirms first.
 #pragma once
 
 #include "broker/core/context/core_context.h"
 #include "broker/core/context/message_counts.h"
+#include "broker/core/message/message_copy.h"
 
 namespace lvt::broker {
 
@@ -31,6 +32,17 @@ inline void confirm_publish(
 
 inline void nack_publish(CoreContext& core, ChannelState& channel, std::uint64_t seqno) {
     core.effects(channel.session->lane).push_back(nack(channel, seqno));
+}
+
+/// Counts a publish that has reached no queue, and returns it to its client if it is mandatory.
+inline void report_unroutable(
+    CoreContext& core, ChannelState& channel, const MessagePtr& message, bool is_mandatory) {
+    count_unroutable(channel, is_mandatory);
+    if (!is_mandatory) return;
+    const SessionState& session = *channel.session;
+    core.effects(session.lane)
+        .push_back(ReturnMessage{
+            session.id, channel.id, amqp::ReplyCode::no_route, as_seen(core.pool, message)});
 }
 
 }  // namespace lvt::broker

@@ -94,15 +94,7 @@ bool Publishing::publish_to(
     if (route.empty()) {
         if (channel.session->traits.confirm_needs_route)
             return nack_publish(core_, channel, command.publish_seqno), false;
-        if (!replied) count_unroutable(channel, command.mandatory);
-        if (command.mandatory && !replied) {
-            core_.effects(channel.session->lane)
-                .push_back(ReturnMessage{
-                    channel.session->id,
-                    channel.id,
-                    ReplyCode::no_route,
-                    as_seen(core_.pool, command.message)});
-        }
+        if (!replied) report_unroutable(core_, channel, command.message, command.mandatory);
         if (command.publish_seqno) confirm_publish(core_, channel, command.publish_seqno, false);
         return true;
     }

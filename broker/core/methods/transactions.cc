@@ -2,10 +2,10 @@
 
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
+#include "broker/core/delivery/confirms.h"
 #include "broker/core/delivery/deduplication.h"
 #include "broker/core/delivery/enqueuer.h"
 #include "broker/core/delivery/successors.h"
-#include "broker/core/message/message_copy.h"
 #include "broker/core/message/reply_to.h"
 #include "broker/core/methods/acks.h"
 #include "broker/core/remote/ack_barriers.h"
@@ -142,12 +142,7 @@ Transactions::Forecast Transactions::forecast(ChannelState& channel) {
         if (!route_at_commit(core_, *session.vhost, transacted, route)) return Forecast::refused;
         if (session.traits.commit_needs_routes && route.empty() && transacted.publish.mandatory &&
             !ByteView(message->routing_key()).starts_with(kReplyToPrefix)) {
-            core_.effects(session.lane)
-                .push_back(ReturnMessage{
-                    session.id,
-                    channel.id,
-                    amqp::ReplyCode::no_route,
-                    as_seen(core_.pool, message)});
+            report_unroutable(core_, channel, message, true);
             return Forecast::refused;
         }
         if (route.elsewhere.empty() && all_stay_empty(route.queues) &&

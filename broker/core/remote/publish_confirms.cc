@@ -3,7 +3,6 @@
 #include "broker/core/context/flow_control.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/delivery/confirms.h"
-#include "broker/core/message/message_copy.h"
 #include "broker/core/remote/remote_mover.h"
 #include "protocol/base/assert.h"
 
@@ -45,10 +44,9 @@ std::optional<AwaitedPublish::Run> take_out(RemoteNode& peer, std::uint64_t numb
 
 bool PublishConfirms::pass_over(RemoteWait& wait) {
     if (wait.takers == 0 || --wait.takers > 0) return false;
-    const ChannelKey& key = wait.channel;
-    if (!wait.returnable || !sessions_.find_channel(key)) return true;
-    core_.effects(key.lane).push_back(ReturnMessage{
-        key.session, key.channel, amqp::ReplyCode::no_route, as_seen(core_.pool, wait.returnable)});
+    ChannelState* const channel = wait.returnable ? sessions_.find_channel(wait.channel) : nullptr;
+    if (!channel) return true;
+    report_unroutable(core_, *channel, wait.returnable, true);
     return false;
 }
 
@@ -130,6 +128,8 @@ Result<void> PublishConfirms::handle(RemoteNode& peer, PeerPassedOver& item) {
         found->is_passed_over |= found->number == item.number;
         return {};
     }
+    if (auto* const move = std::get_if<RemoteMove>(&found->what))
+        move->is_passed_over |= found->number == item.number;
     const auto* const run = std::get_if<AwaitedPublish::Run>(&found->what);
     if (run && !run->needs_queue) return {};
     // A publish without a RemoteWait has no other part.

@@ -2,7 +2,6 @@
 
 #include "broker/core/context/await_ack_barrier.h"
 #include "broker/core/context/flow_control.h"
-#include "broker/core/context/message_counts.h"
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/delivery/confirms.h"
@@ -24,8 +23,6 @@
 #include <algorithm>
 
 namespace lvt::broker {
-
-using amqp::ReplyCode;
 
 namespace {
 
@@ -141,7 +138,7 @@ bool RemotePublishes::publish(
     const bool stored = add_here(parts, route, enqueued);
     for (const QueueEntry* const queue : route.elsewhere) add_elsewhere(parts, channel, *queue);
     const bool reached = !route.queues.empty() || !parts.peers.empty();
-    if (!reached) return_unreached(channel, command, message);
+    if (!reached) report_unroutable(core_, channel, message, command.mandatory);
     // A message that has missed only transient queues is not lost if those have died.
     const bool may_be_dead = !reached && !parts.refused && !parts.is_import;
     const std::size_t count = parts.count();
@@ -288,15 +285,6 @@ void RemotePublishes::send_parts(
             stores && parts.loss_ends_connection());
         if (seqno) confirm_across(*peer, confirm, is_transient);
     }
-}
-
-void RemotePublishes::return_unreached(
-    ChannelState& channel, const Publish& command, const MessagePtr& message) {
-    count_unroutable(channel, command.mandatory);
-    if (!command.mandatory) return;
-    core_.effects(channel.session->lane)
-        .push_back(ReturnMessage{
-            channel.session->id, channel.id, ReplyCode::no_route, as_seen(core_.pool, message)});
 }
 
 /// Returns a wait that confirms the publish when all parts are answered and the local part is

@@ -49,7 +49,6 @@ private:
     /// `wait` may be null. `seqno` is the publish's number if its only part confirms it, or 0.
     void send_parts(
         Parts& parts, ChannelState& channel, const RemoteWaitPtr& wait, std::uint64_t seqno);
-    void return_unreached(ChannelState& channel, const Publish& command, const MessagePtr& message);
     RemoteWaitPtr confirm_when_all(const ChannelState& channel, std::uint64_t seqno, bool stored);
 
     CoreContext& core_;

@@ -35,6 +35,32 @@ protected:
         pass(50);
         EXPECT_EQ(worker.expect<amqp::ChannelClose>().reply_code, 406);
     }
+    /// A delayed message becomes due while `node` deletes its queue as empty.
+    void delete_while_due(std::size_t node, ByteView second_queue = "") {
+        amqp::ExchangeDeclare exchange{
+            .exchange = "later", .type = "x-delayed-message", .durable = true};
+        exchange.arguments.add_string("x-delayed-type", "fanout");
+        exchange.arguments.add_string("alternate-exchange", "amq.fanout");
+        home.call<amqp::ExchangeDeclareOk>(1, exchange);
+        // A queue that is not durable is outside the delay queue's shard.
+        SimClient& janitor = nodes.client(node);
+        janitor.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "work"});
+        home.declare_queue(1, "unrouted");
+        bind(home, "work", "later");
+        if (!second_queue.empty()) bind(home, second_queue, "later");
+        bind(home, "unrouted", "amq.fanout");
+        amqp::Table headers;
+        headers.add_long("x-delay", 100);
+        amqp::PropertiesBuilder properties;
+        properties.set_headers(headers);
+        home.publish_with(1, "later", "", properties.build(), "due");
+        nodes.hold_metadata(node, true);
+        janitor.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
+        pass(500);
+        nodes.hold_metadata(node, false);
+        pass(1000);
+        ASSERT_FALSE(exists());
+    }
     bool exists() {
         return nodes.node(2).core().topology().find_vhost("/")->find_queue("work") != nullptr;
     }
@@ -206,28 +232,34 @@ TEST_P(LateDeletionTest, ACommitDoesNotRouteThroughALaterExchangeOfTheSameName) 
 }
 
 TEST_P(LateDeletionTest, ADueDelayedMessageWaitsForTheEndOfTheDeletion) {
-    amqp::ExchangeDeclare exchange{
-        .exchange = "later", .type = "x-delayed-message", .durable = true};
-    exchange.arguments.add_string("x-delayed-type", "fanout");
-    exchange.arguments.add_string("alternate-exchange", "amq.fanout");
-    home.call<amqp::ExchangeDeclareOk>(1, exchange);
-    // A queue that is not durable is outside the delay queue's shard.
-    home.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "work"});
-    home.declare_queue(1, "unrouted");
-    bind(home, "work", "later");
-    bind(home, "unrouted", "amq.fanout");
-    amqp::Table headers;
-    headers.add_long("x-delay", 100);
-    amqp::PropertiesBuilder properties;
-    properties.set_headers(headers);
-    home.publish_with(1, "later", "", properties.build(), "due");
-    nodes.hold_metadata(0, true);
-    home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
-    pass(200);
-    nodes.hold_metadata(0, false);
-    pass(1000);
-    ASSERT_FALSE(exists());
+    delete_while_due(0);
     EXPECT_EQ(rest("unrouted").size(), 1U);
+}
+
+TEST_P(LateDeletionTest, ADueDelayedMessageWaitsForADeletionAtAnotherNode) {
+    delete_while_due(2);
+    EXPECT_EQ(rest("unrouted").size(), 1U);
+}
+
+TEST_P(LateDeletionTest, ADueDelayedMessageThatOneQueueTakesIsNotRoutedAgain) {
+    delete_while_due(2, "q");
+    EXPECT_EQ(rest().size(), 4U);
+    EXPECT_TRUE(rest("unrouted").empty());
+}
+
+TEST_P(LateDeletionTest, TheNextLeaderCountsAPublishAsEarlierThanADeletionWithoutIfEmpty) {
+    for (const ByteView queue : {"work", "unused"}) home.declare_queue(1, queue);
+    nodes.stall(1, 0);
+    for (const ByteView queue : {"work", "unused"}) publish_mandatory(client, "", queue);
+    pass(10);
+    home.send(1, amqp::QueueDelete{.queue = "unused", .if_unused = true});
+    home.send(1, amqp::QueueDelete{.queue = "work"});
+    pass(1500);
+    ASSERT_FALSE(exists());
+    kill_leader();
+    const auto [acks, nacks] = confirms(client);
+    EXPECT_GT(acks, 0U);
+    EXPECT_EQ(nacks, 0U);
 }
 
 TEST_P(LateDeletionTest, APublishCountsAsEarlierThanADeletionWithoutACondition) {
