@@ -258,7 +258,9 @@ void CoreState::on_timer(Time now) {
     for (const storage::QueueUid uid : queue_limits_.run_timers()) {
         Queue* const queue = core_.topology.find_queue(uid);
         if (!queue) continue;
-        if (changes_.can_judge(queue->entry))
+        // A queue that delivers nothing keeps its clients' requests waiting, so it may be in use.
+        if (changes_.can_judge(queue->entry, DeletionCondition::unused) &&
+            (queue->awaits_auto_delete || !dispatcher_.is_held_back(*queue)))
             changes_.delete_queue(queue->entry);
         else
             queue_limits_.touch(*queue);

@@ -8,6 +8,15 @@ namespace lvt::broker {
 
 using cluster::NodeId;
 
+namespace {
+
+/// A leader stays confirmed for the length of a lease after a reply.
+constexpr Milliseconds kReplyLastsFor{250};
+/// After a gap of this length, the followers may have elected another leader.
+constexpr Milliseconds kReplyGapMax{500};
+
+}  // namespace
+
 const ShardPlace::Member* ShardPlace::find(NodeId node) const {
     const auto found = std::ranges::find(members, node, &Member::id);
     return found == members.end() ? nullptr : &*found;
@@ -48,21 +57,20 @@ bool ShardPlace::change(NodeId node, ShardPart part) {
 bool ShardPlace::note_lease(Milliseconds until, Milliseconds now) {
     const bool had_lease = leader_lease_until > now;
     const bool was_confirmed = is_leader_confirmed(now);
+    if (until == Milliseconds(0)) {
+        last_reply = Milliseconds(0);
+    } else if (until > leader_lease_until) {
+        if (now > last_reply + kReplyGapMax) first_reply = now;
+        last_reply = now;
+    }
     leader_lease_until = until;
-    if (until > now || until == Milliseconds(0))
-        leases_late_since.reset();
-    else if (!leases_late_since)
-        leases_late_since = now;
     return until > now ? !had_lease : !was_confirmed && is_leader_confirmed(now);
 }
 
 bool ShardPlace::is_leader_confirmed(Milliseconds now) const {
-    // A leader that was paused or cut off gets only replies to messages from before that time.
-    constexpr Milliseconds kRepliesFor{1000};
-    constexpr Milliseconds kLatestReply{2000};
     if (leader_lease_until > now) return true;
-    return leases_late_since && leader_lease_until > *leases_late_since + kRepliesFor &&
-           now < leader_lease_until + kLatestReply;
+    // A leader that was paused or cut off first gets replies to its messages from before that time.
+    return now < last_reply + kReplyLastsFor && leader_lease_until > first_reply + kReplyGapMax;
 }
 
 }  // namespace lvt::broker

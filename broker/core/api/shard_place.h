@@ -6,7 +6,6 @@
 #include "protocol/base/clock.h"
 
 #include <cstdint>
-#include <optional>
 #include <vector>
 
 namespace lvt::broker {
@@ -14,6 +13,9 @@ namespace lvt::broker {
 /// A node passes through these states of its membership in order. An operator can add a node that
 /// has left again.
 enum class ShardPart : std::uint8_t { keeps, leaves, left };
+
+/// A deletion that has both conditions counts as `unused`.
+enum class DeletionCondition : std::uint8_t { empty, unused };
 
 /// Clients wait this long for a shard leader. After that, the shard is treated as down.
 inline constexpr Milliseconds kLeaderTimeout{10'000};
@@ -55,9 +57,14 @@ struct ShardPlace {
     /// Records the end of this leader's lease, which is 0 if it has none. Returns true if the lease
     /// has begun, or is_leader_confirmed() has become true.
     bool note_lease(Milliseconds until, Milliseconds now);
-    /// Returns true if this leader has its lease, or if a majority has kept replying to it for a
-    /// second, but too slowly for a lease.
+    /// Returns true if this leader has its lease, or if a majority keeps replying to it, although
+    /// too slowly for a lease without gaps.
     bool is_leader_confirmed(Milliseconds now) const;
+    /// Returns true if this leader knows enough to delete a queue under the condition.
+    bool can_judge(DeletionCondition condition, Milliseconds now) const {
+        return is_leader_confirmed(now) &&
+               !(condition == DeletionCondition::unused && awaits_consumers);
+    }
 
     /// The list includes the members that have left.
     std::vector<Member> members;
@@ -70,10 +77,13 @@ struct ShardPlace {
     /// If this node leads, no other node can lead before this monotonic time. A message that is
     /// delivered later might be delivered twice.
     Milliseconds leader_lease_until{0};
-    /// Since this monotonic time, each lease has ended before this leader has learned of it.
-    std::optional<Milliseconds> leases_late_since;
-    /// This node leads, and waits for the consumers of the previous leader to attach.
+    /// Between these monotonic times, a majority has replied to this leader without a long gap.
+    Milliseconds first_reply{0};
+    Milliseconds last_reply{0};
+    /// This node leads, and delivers nothing until the consumers of the previous leader attach.
     bool attaching = false;
+    /// Some of those consumers may still attach. That lasts longer than deliveries can wait.
+    bool awaits_consumers = false;
 };
 
 }  // namespace lvt::broker

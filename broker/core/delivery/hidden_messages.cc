@@ -43,11 +43,17 @@ bool has_hidden_messages(const CoreContext& core, const Queue& queue) {
            has_delayed_messages(queue.entry, core.wall_ms());
 }
 
-bool has_running_lease(const Queue& queue, Milliseconds elapsed) {
-    if (count_in_flight(queue, elapsed) > 0) return true;
+Milliseconds last_in_flight(const Queue& queue, Milliseconds elapsed) {
     // After a start or a failover, the queue holds them until the endpoint takes them over.
     const ReservedMessages* const held = queue.held.get();
-    return held && (held->awaits() || held->tally().count > held->delayed_count());
+    if (held && (held->awaits() || held->tally().count > held->delayed_count())) return elapsed;
+    Milliseconds last{0};
+    for (const Consumer& consumer : queue.leasing) {
+        consumer.unacked.for_each([&](const Unacked& one) {
+            if (!one.is_retry) last = std::max(last, one.handed_out_at);
+        });
+    }
+    return std::min(last, elapsed);
 }
 
 MessageTally returning_messages(const Queue& queue) {

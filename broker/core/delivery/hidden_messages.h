@@ -10,8 +10,9 @@ namespace lvt::broker {
 /// queue, messages that the SQS endpoint has prepared for later receives, or delayed SQS messages.
 bool has_hidden_messages(const CoreContext& core, const Queue& queue);
 
-/// Returns true if a message of the queue is in flight at an SQS client.
-bool has_running_lease(const Queue& queue, Milliseconds elapsed);
+/// Returns when a message that the SQS endpoint holds was last in flight, which is `elapsed` if one
+/// still is. Returns 0 if there is none.
+Milliseconds last_in_flight(const Queue& queue, Milliseconds elapsed);
 
 /// Measures the messages that become ready again by a timer: the retries, and all that the SQS
 /// endpoint or its clients hold.

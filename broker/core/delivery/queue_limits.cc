@@ -89,10 +89,10 @@ bool drops_rejected(const QueueSettings& settings) {
            (settings.overflow == Overflow::reject_publish_dlx && !settings.dead_letter_exchange);
 }
 
-/// Returns when the queue expires. An SQS message that is in flight at that time counts as a use.
+/// Returns when the queue expires. It is in use while an SQS message is in flight.
 Milliseconds end_of_use(Queue& queue, Milliseconds expires, Milliseconds elapsed) {
-    if (queue.last_used + expires <= elapsed && has_running_lease(queue, elapsed))
-        queue.last_used = elapsed;
+    if (queue.last_used + expires <= elapsed)
+        queue.last_used = std::max(queue.last_used, last_in_flight(queue, elapsed));
     return queue.last_used + expires;
 }
 

@@ -65,8 +65,8 @@ constexpr Milliseconds kBehindFor{20};
                 std::max(channel.last_acked_ordinal.value_or(0), unacked.ordinal);
         }
         if (!queue) return;
-        // An SQS worker has no consumer, so its deletes count as uses for x-expires.
-        if (queue->leased && command.outcome == Outcome::ack) [[unlikely]]
+        // An SQS worker has no consumer, so the end of its lease counts as a use for x-expires.
+        if (queue->leased) [[unlikely]]
             queue->last_used = core_.elapsed();
         if (queue->entry.replicated && command.outcome != Outcome::requeue) [[unlikely]]
             keep_outcome(core_, channel, *queue, unacked.entry, command.outcome);

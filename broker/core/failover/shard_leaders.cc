@@ -27,6 +27,8 @@ namespace {
 
 /// Healthy nodes reply within milliseconds.
 constexpr Milliseconds kAttachTimeout{200};
+/// For this much longer, a node that has not replied keeps queues from being deleted as unused.
+constexpr Milliseconds kLateAttachTimeout{3000};
 
 }  // namespace
 
@@ -91,8 +93,9 @@ void ShardLeaders::await_consumers(NodeId shard, cluster::Term term) {
     Attaching attaching{term, {}, core_.now.monotonic + kAttachTimeout};
     for (const auto& [id, peer] : peers_.all())
         if (peer->up && takes_claims(*peer)) attaching.awaited.insert(id);
-    core_.topology.note_attaching(shard, !attaching.awaited.empty());
-    if (!attaching.awaited.empty()) attaching_[shard] = std::move(attaching);
+    const bool waits = !attaching.awaited.empty();
+    core_.topology.note_attaching(shard, waits, waits);
+    if (waits) attaching_[shard] = std::move(attaching);
 }
 
 void ShardLeaders::handle(const RemoteNode& peer, const PeerAttached& item) {
@@ -105,7 +108,14 @@ void ShardLeaders::handle(const RemoteNode& peer, const PeerAttached& item) {
 void ShardLeaders::on_timer() {
     for (auto at = attaching_.begin(); at != attaching_.end();) {
         const auto one = at++;
-        if (one->second.until <= core_.now.monotonic) end_attaching(one);
+        if (one->second.until > core_.now.monotonic) continue;
+        if (core_.topology.shards().at(one->first).attaching) {
+            one->second.until = core_.now.monotonic + kLateAttachTimeout;
+            core_.topology.note_attaching(one->first, false, true);
+            resume_queues(one->first);
+        } else {
+            end_attaching(one);
+        }
     }
 }
 
@@ -121,8 +131,9 @@ void ShardLeaders::check_invariants() const {
         // Only the shard's Raft leader runs its queues.
         ASSERT(place.server != core_.node.id || shards_.leading_term(shard));
         const auto found = attaching_.find(shard);
-        ASSERT(place.attaching == (found != attaching_.end()));
-        if (!place.attaching) continue;
+        ASSERT(place.awaits_consumers == (found != attaching_.end()));
+        ASSERT(place.awaits_consumers || !place.attaching);
+        if (!place.awaits_consumers) continue;
         ASSERT(!found->second.awaited.empty() && shards_.leading_term(shard) == found->second.term);
     }
 }
@@ -130,7 +141,7 @@ void ShardLeaders::check_invariants() const {
 void ShardLeaders::end_attaching(std::map<NodeId, Attaching>::iterator which) {
     const NodeId shard = which->first;
     attaching_.erase(which);
-    core_.topology.note_attaching(shard, false);
+    core_.topology.note_attaching(shard, false, false);
     resume_queues(shard);
 }
 
@@ -204,7 +215,7 @@ void ShardLeaders::on_shard_lost(NodeId shard) {
         LogLevel::info, "cluster: this node has stopped leading shard {:016x}", shard.value());
     if (leaders_[shard].node == core_.node.id) leaders_[shard].node = {};
     attaching_.erase(shard);
-    core_.topology.note_attaching(shard, false);
+    core_.topology.note_attaching(shard, false, false);
     // Pending deliveries are sent first, while their seqs are still known.
     forwarded_sessions_.send_forwarded_effects();
     refuse_waiting();

@@ -79,12 +79,16 @@ bool wait_for_consumers(
     return true;
 }
 
-/// A lease lapses briefly in each change of leader, so the method waits for it.
-Done wait_for_lease(
+DeletionCondition condition_of(const amqp::QueueDelete& method) {
+    return method.if_unused ? DeletionCondition::unused : DeletionCondition::empty;
+}
+
+/// In each change of leader, a condition cannot be judged for a moment, so the method waits.
+Done wait_to_judge(
     Sessions& sessions, ChannelState& channel, Queue& queue, const amqp::QueueDelete& method,
     Milliseconds now) {
     const ShardPlace* const shard = queue.entry.shard;
-    if (sessions.is_draining() || !shard || shard->is_leader_confirmed(now))
+    if (sessions.is_draining() || !shard || shard->can_judge(condition_of(method), now))
         return no_majority_error();
     sessions.wait_for_queue(channel, queue, perform_again(channel, method));
     return {};
@@ -404,8 +408,8 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
     if (method.if_unused && !queue.stream && !queue.consumers.empty()) return refuse("in use");
     if (method.if_empty && (ready > 0 || has_hidden_messages(core_, queue)))
         return refuse("not empty");
-    if ((method.if_empty || method.if_unused) && !changes_.can_judge(*entry))
-        return wait_for_lease(sessions_, channel, *entry->here, method, core_.now.monotonic);
+    if ((method.if_empty || method.if_unused) && !changes_.can_judge(*entry, condition_of(method)))
+        return wait_to_judge(sessions_, channel, *entry->here, method, core_.now.monotonic);
     // A large number of bindings is removed over several turns first, so that no client sees a
     // half-deleted queue. A condition could fail in a later turn, when they are gone.
     if (!core_.clustered() && !sessions_.is_draining() && !method.if_empty && !method.if_unused &&

@@ -32,14 +32,14 @@ protected:
             "SetQueueAttributes",
             {{"QueueUrl", queue_}, {"Attributes", {{"DelaySeconds", "5"}}}});
     }
-    SqsCluster::Pending start_send(const std::string& body) {
+    SqsCluster::Pending start_send(const std::string& body, const std::string& padding = "") {
         boost::json::object fields{
-            {"QueueUrl", queue_}, {"MessageBody", body}, {"MessageGroupId", body}};
+            {"QueueUrl", queue_}, {"MessageBody", body + padding}, {"MessageGroupId", body}};
         if (is_fifo(queue_)) fields["MessageDeduplicationId"] = body;
         return cluster_.put(0, "SendMessage", fields);
     }
-    void send(const std::string& body) {
-        EXPECT_TRUE(cluster_.await(start_send(body)).has_value());
+    void send(const std::string& body, const std::string& padding = "") {
+        EXPECT_TRUE(cluster_.await(start_send(body, padding)).has_value());
     }
     boost::json::array receive() {
         return SqsCluster::messages(cluster_.call(1, "ReceiveMessage", {{"QueueUrl", queue_}}));
@@ -197,6 +197,24 @@ TEST_P(HiddenMessagesTest, AQueueDoesNotExpireWhileAClientHasOneOfItsMessages) {
     cluster_.advance(1900ms);
     ASSERT_EQ(cluster_.counts(1, queue_), "0 0 0");
     cluster_.advance(20s);
+    EXPECT_EQ(nodes_.node(1).core().topology().find_vhost("/")->find_queue(queue_), nullptr);
+}
+
+TEST_P(HiddenMessagesTest, TheExpiryStartsWhenAMessageReturns) {
+    send("a");
+    ASSERT_EQ(receive().size(), 1U);
+    set_policy(amqp::Table().add_long("expires", 8000));
+    // The visibility timeout is 30 s.
+    cluster_.advance(37s);
+    EXPECT_EQ(receive().size(), 1U);
+}
+
+TEST_P(HiddenMessagesTest, AnAbandonedQueueWithABacklogExpires) {
+    // The backlog is larger than a FIFO queue's window.
+    for (int job = 0; job < 40; ++job) send(std::to_string(job), std::string(200'000, 'x'));
+    ASSERT_EQ(receive().size(), 1U);
+    set_policy(amqp::Table().add_long("expires", 2000));
+    cluster_.advance(60s);
     EXPECT_EQ(nodes_.node(1).core().topology().find_vhost("/")->find_queue(queue_), nullptr);
 }
 

@@ -31,30 +31,33 @@ TEST_F(LeaderConfirmation, EndsWithTheLeaseOnFastLinks) {
     EXPECT_FALSE(place.is_leader_confirmed(now + kLease));
 }
 
-TEST_F(LeaderConfirmation, BeginsAfterASecondOnSlowLinks) {
-    EXPECT_EQ(reply_for(1s, 400ms), 0);
+TEST_F(LeaderConfirmation, LastsWhileSlowRepliesKeepComing) {
+    EXPECT_EQ(reply_for(500ms, 400ms), 0);
     EXPECT_FALSE(place.is_leader_confirmed(now));
     EXPECT_EQ(reply_for(5s, 400ms), 1);
     EXPECT_TRUE(place.is_leader_confirmed(now));
-    EXPECT_FALSE(place.is_leader_confirmed(now + 2s));
+    EXPECT_FALSE(place.is_leader_confirmed(now + kLease));
     // Deliveries still wait for a lease.
     EXPECT_EQ(reply_for(1s, 10ms), 1);
 }
 
-TEST_F(LeaderConfirmation, IgnoresRepliesFromBeforeAPause) {
-    (void)reply_for(1s, 10ms);
-    const Milliseconds last_lease = now + kLease;
-    for (now += 500ms; now < last_lease + 3s; now += 50ms) {
-        EXPECT_FALSE(place.note_lease(last_lease, now));
-        EXPECT_FALSE(place.is_leader_confirmed(now));
-    }
+TEST_F(LeaderConfirmation, CoversTheGapsBetweenShortLeases) {
+    (void)reply_for(1s, 230ms);
+    EXPECT_TRUE(place.is_leader_confirmed(now + 49ms));
 }
 
-TEST_F(LeaderConfirmation, BeginsAgainAfterAHandover) {
+TEST_F(LeaderConfirmation, IgnoresRepliesFromBeforeAPause) {
+    (void)reply_for(5s, 400ms);
+    now += 600ms;
+    EXPECT_EQ(reply_for(400ms, 1000ms), 0);
+    EXPECT_FALSE(place.is_leader_confirmed(now));
+}
+
+TEST_F(LeaderConfirmation, EndsWithAHandover) {
     (void)reply_for(5s, 400ms);
     EXPECT_FALSE(place.note_lease(0ms, now));
-    EXPECT_EQ(reply_for(1s, 400ms), 0);
     EXPECT_FALSE(place.is_leader_confirmed(now));
+    EXPECT_EQ(reply_for(500ms, 400ms), 0);
 }
 
 }  // namespace

@@ -35,6 +35,13 @@ protected:
         pass(50);
         EXPECT_EQ(worker.expect<amqp::ChannelClose>().reply_code, 406);
     }
+    void publish_delayed() {
+        amqp::Table headers;
+        headers.add_long("x-delay", 100);
+        amqp::PropertiesBuilder properties;
+        properties.set_headers(headers);
+        home.publish_with(1, "later", "", properties.build(), "due");
+    }
     /// A delayed message becomes due while `node` deletes its queue as empty.
     void delete_while_due(std::size_t node, ByteView second_queue = "") {
         amqp::ExchangeDeclare exchange{
@@ -49,11 +56,7 @@ protected:
         bind(home, "work", "later");
         if (!second_queue.empty()) bind(home, second_queue, "later");
         bind(home, "unrouted", "amq.fanout");
-        amqp::Table headers;
-        headers.add_long("x-delay", 100);
-        amqp::PropertiesBuilder properties;
-        properties.set_headers(headers);
-        home.publish_with(1, "later", "", properties.build(), "due");
+        publish_delayed();
         nodes.hold_metadata(node, true);
         janitor.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
         pass(500);
@@ -212,6 +215,26 @@ TEST_P(LateDeletionTest, ACommitWhoseAcksHaveLeftReturnsItsResult) {
     EXPECT_EQ(rest(), numbers(1, 2));
 }
 
+TEST_P(LateDeletionTest, AnAlternateExchangeLeavesACommitAtomic) {
+    amqp::ExchangeDeclare exchange{.exchange = "results", .type = "fanout"};
+    exchange.arguments.add_string("alternate-exchange", "amq.fanout");
+    home.call<amqp::ExchangeDeclareOk>(1, exchange);
+    home.declare_queue(1, "work");
+    bind(home, "work", "results");
+    SimClient& worker = nodes.client(1);
+    worker.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+    ASSERT_TRUE(worker.get(1, "q", false));
+    nodes.stall(0, 1);
+    worker.ack(1, 1);
+    worker.publish(1, "results", "", "result", true);
+    worker.send(1, amqp::TxCommit{});
+    pass(50);
+    nodes.crash(1);
+    pass(2000);
+    EXPECT_EQ(rest("work").size(), 1U);
+    EXPECT_EQ(rest(), numbers(1, 2));
+}
+
 TEST_P(LateDeletionTest, ACommitDoesNotRouteThroughALaterExchangeOfTheSameName) {
     amqp::ExchangeDeclare exchange{.exchange = "jobs", .type = "fanout"};
     exchange.arguments.add_string("alternate-exchange", "amq.fanout");
@@ -245,6 +268,20 @@ TEST_P(LateDeletionTest, ADueDelayedMessageThatOneQueueTakesIsNotRoutedAgain) {
     delete_while_due(2, "q");
     EXPECT_EQ(rest().size(), 4U);
     EXPECT_TRUE(rest("unrouted").empty());
+}
+
+TEST_P(LateDeletionTest, ADeletionThatCanLoseNothingDoesNotStallADelayedExchange) {
+    amqp::ExchangeDeclare exchange{
+        .exchange = "later", .type = "x-delayed-message", .durable = true};
+    exchange.arguments.add_string("x-delayed-type", "fanout");
+    home.call<amqp::ExchangeDeclareOk>(1, exchange);
+    home.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "work"});
+    for (const ByteView queue : {"work", "q"}) bind(home, queue, "later");
+    publish_delayed();
+    nodes.hold_metadata(0, true);
+    home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
+    pass(500);
+    EXPECT_EQ(rest().size(), 4U);
 }
 
 TEST_P(LateDeletionTest, TheNextLeaderCountsAPublishAsEarlierThanADeletionWithoutIfEmpty) {
@@ -364,6 +401,42 @@ TEST_P(LateDeletionTest, AQueueWhoseDeletionIsCancelledHasWhatWasConfirmedMeanwh
     client.expect<amqp::BasicAck>();
     publish_at_next_leader();
     EXPECT_EQ(rest("work").size(), 2U);
+}
+
+TEST_P(LateDeletionTest, AQueueThatIsBeingDeletedAsEmptyDeliversNoRejectedMessage) {
+    home.declare_queue(1, "work");
+    SimClient& worker = nodes.client(0);
+    worker.consume(1, "work", true);
+    nodes.hold_metadata(0, true);
+    home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
+    pass(10);
+    publish_mandatory(client, "", "work");
+    pass(100);
+    client.expect<amqp::BasicNack>();
+    EXPECT_TRUE(worker.take_bodies().empty());
+    EXPECT_FALSE(worker.get(1, "work"));
+}
+
+TEST_P(LateDeletionTest, IfUnusedWaitsForTheConsumersOfASlowNode) {
+    home.declare_queue(1, "work");
+    nodes.client(2).consume(1, "work", true);
+    nodes.stall(2, 1);
+    hand_over("work", 0, 1);
+    client.send(1, amqp::QueueDelete{.queue = "work", .if_unused = true});
+    pass(100);
+    nodes.unstall_all();
+    pass(100);
+    EXPECT_EQ(client.expect<amqp::ChannelClose>().reply_code, 406);
+    EXPECT_TRUE(exists());
+}
+
+TEST_P(LateDeletionTest, IfUnusedWaitsOnlyBrieflyForANodeThatHangs) {
+    home.declare_queue(1, "work");
+    nodes.stall(2, 1);
+    hand_over("work", 0, 1);
+    client.send(1, amqp::QueueDelete{.queue = "work", .if_unused = true});
+    pass(4000);
+    client.expect<amqp::QueueDeleteOk>();
 }
 
 TEST_P(LateDeletionTest, ADeletionWithoutAConditionStillApplies) {
