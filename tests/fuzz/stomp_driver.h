@@ -6,6 +6,8 @@
 #include "protocol/base/assert.h"
 #include "tests/fuzz/pieces.h"
 
+#include <set>
+
 namespace lvt::broker {
 
 class StompDriver {
@@ -79,10 +81,19 @@ private:
         if (key == "fail")
             return give(ChannelFailed{
                 kId, publish.channel, amqp::AmqpError{amqp::ReplyCode::not_found, "no"}});
-        if (key == "deleted" && publish.mandatory) {
+        const bool is_deleted_once = key.starts_with("once");
+        if (is_deleted_once && !returned_.emplace(key).second) {
+            // The confirm of a repeat arrives only after the next return.
+            late_confirms_.push_back(
+                {kId, publish.channel, false, publish.publish_seqno, publish.publish_seqno});
+            return;
+        }
+        if ((key == "deleted" || is_deleted_once) && publish.mandatory) {
             // The session repeats such a message until a timeout.
             now_.monotonic += Milliseconds(1'000);
             give(ReturnMessage{kId, publish.channel, amqp::ReplyCode::no_route, publish.message});
+            for (const Confirm& confirm : std::exchange(late_confirms_, {}))
+                if (confirm.first != 0) give(confirm);
         }
         if (const std::uint64_t number = publish.publish_seqno)
             give(Confirm{kId, publish.channel, key == "full", number, number});
@@ -116,6 +127,8 @@ private:
     NullLogSink log_;
     CommandBatch commands_;
     MessagePtr last_published_;
+    std::set<Bytes> returned_;
+    std::vector<Confirm> late_confirms_;
     std::unique_ptr<ProtocolSession> session_;
     Bytes sent_;
     bool is_idle_ = true;
