@@ -3,6 +3,7 @@ if(TARGET leveret_mqtt)
         SOURCES
             client_registry_test.cc
             cluster_simulation_test.cc
+            deletion_test.cc
             flights_test.cc
             packet_identities_test.cc
             sim_devices.cc

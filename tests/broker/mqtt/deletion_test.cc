@@ -1,0 +1,105 @@
+// Tests MQTT publishes that meet the deletion of a queue as empty.
+#include "broker/core/api/tables.h"
+#include "tests/broker/core/support/sim_cluster.h"
+#include "tests/broker/mqtt/sim_devices.h"
+
+#include <gtest/gtest.h>
+
+namespace lvt::broker::mqtt {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// Node 0 leads the queues, and the parameter is the publisher's node.
+class MqttDeletionTest : public testing::TestWithParam<std::size_t> {
+protected:
+    MqttDeletionTest() {
+        administer(ChangeDefinitions{{RaiseFeatureLevel{kFeatureLevel}}, {}});
+        for (std::size_t node = 0; node < 3; ++node) {
+            const std::vector peers{
+                cluster::NodeId((node + 1) % 3 + 1), cluster::NodeId((node + 2) % 3 + 1)};
+            mqtt_[node].emplace(cluster_.node(node), peers, node + 1);
+        }
+    }
+
+    static SimClusterOptions options() {
+        SimClusterOptions out;
+        out.nodes = 3;
+        out.shards = true;
+        out.core.replicate = Replicate::durable;
+        return out;
+    }
+    void administer(AdminRequest request) {
+        cluster_.node(0).begin(std::move(request));
+        cluster_.advance(100ms);
+    }
+    /// Lets one device work at a node for half a second.
+    void run(SimDevice& device, std::size_t node = 0) {
+        for (int step = 0; step < 50; ++step) {
+            now_ += 10ms;
+            device.step(now_, [&](auto socket) { mqtt_[node]->connect(std::move(socket)); });
+            for (auto& one : mqtt_) one->poll();
+            cluster_.run();
+            cluster_.advance(10ms);
+        }
+    }
+    void subscribe_and_leave(const Bytes& id) {
+        SimReceiver session(id, false, "topic");
+        run(session);
+        ASSERT_TRUE(session.is_subscribed);
+        session.drop();
+        session.switch_off();
+        run(session);
+    }
+    /// The sender publishes one more message while the queue is being deleted.
+    void publish_during_deletion(SimSender& sender, const Bytes& queue) {
+        const VirtualHost& vhost = *cluster_.node(0).core().topology().find_vhost("/");
+        ASSERT_TRUE(vhost.find_queue(queue) && vhost.find_queue(queue)->here);
+        cluster_.hold_metadata(0, true);
+        administer(RemoveQueue{"/", queue, true, false});
+        ASSERT_TRUE(vhost.find_queue(queue)->going);
+        ++sender.limit;
+        run(sender, GetParam());
+        cluster_.hold_metadata(0, false);
+        cluster_.advance(100ms);
+    }
+
+    SimCluster cluster_{options()};
+    std::array<std::optional<SimMqttNode>, 3> mqtt_;
+    Milliseconds now_{0};
+};
+
+INSTANTIATE_TEST_SUITE_P(Nodes, MqttDeletionTest, testing::Values(0, 1));
+
+TEST_P(MqttDeletionTest, ARetainedMessageSurvivesTheDeletionOfItsTable) {
+    SimSender first("first", 1, true);
+    first.limit = 1;
+    run(first);
+    cluster_.client(0).call<amqp::QueuePurgeOk>(
+        1, amqp::QueuePurge{.queue = Bytes(kRetainedTable)});
+    SimSender sender("state", 1, true);
+    run(sender, GetParam());
+    publish_during_deletion(sender, Bytes(kRetainedTable));
+    for (int round = 0; round < 10; ++round) run(sender, GetParam());
+    ASSERT_EQ(sender.completed, 1);
+    SimReceiver reader("reader", true, "state/#");
+    run(reader);
+    EXPECT_EQ(reader.payloads["state/0"], std::vector<Bytes>{"0"});
+}
+
+TEST_P(MqttDeletionTest, APublishFailsIfItsOtherQueueIsFull) {
+    const amqp::Table limit =
+        amqp::Table().add_long("max-length", 1).add_string("overflow", "reject-publish");
+    administer(ChangeDefinitions{{PutPolicy{"/", "p", false, "full", "all", 0, limit}}, {}});
+    subscribe_and_leave("full");
+    SimSender sender("topic", 1, false);
+    sender.limit = 1;
+    run(sender, GetParam());
+    ASSERT_EQ(sender.completed, 1);
+    subscribe_and_leave("empty");
+    publish_during_deletion(sender, "mqtt-subscription-emptyqos1");
+    EXPECT_EQ(sender.completed, 1);
+}
+
+}  // namespace
+}  // namespace lvt::broker::mqtt
