@@ -23,15 +23,19 @@ bool has_prepared_messages(const Queue& queue, Milliseconds elapsed) {
     return queue.leased && queue.leased->count > count_in_flight(queue, elapsed);
 }
 
-bool has_delayed_messages(const QueueEntry& queue, std::uint64_t now_ms) {
+bool has_delayed_messages(const CoreContext& core, const QueueEntry& queue) {
     const Exchange* const exchange = queue.vhost->find_exchange(delay_exchange(queue.name));
     if (!exchange || std::ranges::find(queue.bound_from, exchange) == queue.bound_from.end())
         return false;
     // All sends pass through the queue's leader, which is this node.
-    return exchange->messages_delayed() > 0 || now_ms < exchange->last_forwarded_due_ms ||
-           std::ranges::any_of(exchange->delay_queues, [](const auto& delays) {
-               return contents_of(*delays).in_transit > 0;
-           });
+    const ForwardedDelays& forwarded = exchange->forwarded_delays;
+    if (forwarded.any_waits(core.wall_ms())) return true;
+    const bool is_known = forwarded.is_complete(core.wall_ms(), core.topology.placement_epoch());
+    return std::ranges::any_of(exchange->delay_queues, [&](const auto& delays) {
+        if (const Queue* const here = delays->here.get())
+            return here->order.ready() + here->delayed->size() + here->in_transit > 0;
+        return !is_known && delays->replica && delays->replica->count() > 0;
+    });
 }
 
 }  // namespace
@@ -39,8 +43,7 @@ bool has_delayed_messages(const QueueEntry& queue, std::uint64_t now_ms) {
 bool has_hidden_messages(const CoreContext& core, const Queue& queue) {
     return queue.in_transit > 0 || (queue.held && queue.held->delayed_count() > 0) ||
            (queue.pending_dead_letters && queue.pending_dead_letters->size() > 0) ||
-           has_prepared_messages(queue, core.elapsed()) ||
-           has_delayed_messages(queue.entry, core.wall_ms());
+           has_prepared_messages(queue, core.elapsed()) || has_delayed_messages(core, queue.entry);
 }
 
 Milliseconds last_in_flight(const Queue& queue, Milliseconds elapsed) {

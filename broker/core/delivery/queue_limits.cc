@@ -79,14 +79,8 @@ bool awaits_held(const Queue& queue) {
 
 /// Such a message was confirmed as a message of this queue, and has only waited elsewhere.
 bool is_own_delayed_message(const Queue& queue, const Message& message) {
-    return message.provenance() == Provenance::delayed &&
+    return message.provenance() != Provenance::moved &&
            ByteView(message.exchange()) == delay_exchange(queue.entry.name);
-}
-
-/// Returns true if a message that the full queue rejects goes nowhere else.
-bool drops_rejected(const QueueSettings& settings) {
-    return settings.overflow == Overflow::reject_publish ||
-           (settings.overflow == Overflow::reject_publish_dlx && !settings.dead_letter_exchange);
 }
 
 /// Returns when the queue expires. It is in use while an SQS message is in flight.
@@ -371,8 +365,8 @@ bool QueueLimits::has_room_for(const Queue& queue, const Message& message) const
     // A new leader counts unacknowledged messages as ready until their consumers have claimed them.
     // That must not drop a message of which no publisher learns anything.
     if (!over_length(queue, 1, message.body().size())) return true;
-    if (queue.refuses_when_full && awaits_held(queue)) return true;
-    if (is_own_delayed_message(queue, message) && drops_rejected(queue.entry.settings)) return true;
+    if (queue.refuses_when_full && (awaits_held(queue) || is_own_delayed_message(queue, message)))
+        return true;
     if (!awaits_claims(queue, core_.now.monotonic)) return false;
     // A shovel or a move keeps a rejected message, whereas a dead letter would be lost.
     const bool cannot_return = message.provenance() == Provenance::delayed ||

@@ -72,6 +72,11 @@ ForwardedPublishes::Published ForwardedPublishes::publish(
         else
             misses_queue = misses_queue || !is_deleted(core_.topology, uid);
     }
+    if (published->provenance() == Provenance::delayed && !queues.empty()) {
+        if (Exchange* const from =
+                queues.front()->entry.vhost->find_exchange(published->exchange()))
+            from->forwarded_delays.note_arrival();
+    }
     const Enqueued enqueued = enqueuer_.enqueue(queues, MessagePtr(published), Origin::publisher);
     dead_letters_.add_rejected(enqueued);
     const Published out{misses_queue ? Acceptance::refused : enqueued.acceptance, enqueued.stored};

@@ -226,10 +226,12 @@ void RemotePublishes::add_elsewhere(
         if (std::ranges::find(nodes, peer) == nodes.end()) nodes.push_back(peer);
     };
     add_once(parts.peers);
-    if (Exchange* const delaying = queue.delays_for) {
-        std::uint64_t& due_ms = delaying->last_forwarded_due_ms;
-        due_ms = std::max(due_ms, due_at_ms(*parts.message));
-    }
+    if (Exchange* const delaying = queue.delays_for)
+        delaying->forwarded_delays.add(
+            due_at_ms(*parts.message),
+            core_.wall_ms(),
+            core_.topology.placement_epoch(),
+            delaying->messages_delayed() == 0);
     // An import or a redrive has one queue, so its publish is the next one to this node.
     if (parts.is_checked(queue))
         tell(

@@ -6,6 +6,7 @@
 #include "broker/core/matching/topic_trie.h"
 #include "broker/core/message/message.h"
 #include "broker/core/queue/memory_share.h"
+#include "broker/core/topology/forwarded_delays.h"
 #include "protocol/amqp/table.h"
 #include "protocol/base/string_hash.h"
 
@@ -68,9 +69,7 @@ public:
     MemoryShare memory;
     /// Counts the waiting messages that this node has, as a leader or as a follower.
     std::uint64_t messages_delayed() const;
-    /// The last message that this node has sent to a delay queue elsewhere is due at this time of
-    /// the MessageClock. A follower's count lags behind the confirm of such a message.
-    std::uint64_t last_forwarded_due_ms = 0;
+    ForwardedDelays forwarded_delays;
     bool durable = false;
     bool auto_delete = false;
     bool internal = false;

@@ -32,6 +32,16 @@ protected:
             "SetQueueAttributes",
             {{"QueueUrl", queue_}, {"Attributes", {{"DelaySeconds", "5"}}}});
     }
+    void delay_sends_at_node(std::size_t node) {
+        amqp::ExchangeDeclare exchange{
+            .exchange = "sqs.delay." + queue_, .type = "x-delayed-message", .durable = true};
+        exchange.arguments.add_string("x-delayed-type", "fanout");
+        broker::SimClient& client = nodes_.client(node);
+        client.call<amqp::ExchangeDeclareOk>(1, exchange);
+        client.call<amqp::QueueBindOk>(
+            1, amqp::QueueBind{0, queue_, exchange.exchange, "", false, {}});
+        delay_sends();
+    }
     SqsCluster::Pending start_send(const std::string& body, const std::string& padding = "") {
         boost::json::object fields{
             {"QueueUrl", queue_}, {"MessageBody", body + padding}, {"MessageGroupId", body}};
@@ -154,13 +164,7 @@ TEST_P(HiddenMessagesTest, AConsumerTimeoutDoesNotApplyToTheEndpoint) {
 }
 
 TEST_P(HiddenMessagesTest, IfEmptyCountsADelayedMessageInAnotherShardAtOnce) {
-    amqp::ExchangeDeclare exchange{
-        .exchange = "sqs.delay." + queue_, .type = "x-delayed-message", .durable = true};
-    exchange.arguments.add_string("x-delayed-type", "fanout");
-    broker::SimClient& client = nodes_.client(1);
-    client.call<amqp::ExchangeDeclareOk>(1, exchange);
-    client.call<amqp::QueueBindOk>(1, amqp::QueueBind{0, queue_, exchange.exchange, "", false, {}});
-    delay_sends();
+    delay_sends_at_node(1);
     send("a");
     EXPECT_FALSE(delete_if_empty());
     cluster_.advance(6s);
@@ -171,13 +175,38 @@ TEST_P(HiddenMessagesTest, IfEmptyCountsADelayedMessageInAnotherShardAtOnce) {
     EXPECT_TRUE(delete_if_empty());
 }
 
+TEST_P(HiddenMessagesTest, IfEmptyCountsADueMessageThatIsOnItsWay) {
+    delay_sends_at_node(1);
+    // Node 0 follows the delay queue's shard, and does not learn of the message there.
+    nodes_.mute(1, 0);
+    send("a");
+    cluster_.advance(4900ms);
+    nodes_.stall(1, 0);
+    cluster_.advance(200ms);
+    ASSERT_FALSE(delete_if_empty());
+    nodes_.unstall_all();
+    cluster_.advance(100ms);
+    remove(receive().at(0));
+    EXPECT_TRUE(delete_if_empty());
+}
+
+TEST_P(HiddenMessagesTest, IfEmptyIgnoresADelayedMessageThatHasArrived) {
+    delay_sends_at_node(1);
+    send("a");
+    cluster_.advance(4900ms);
+    // Node 0's replica of the delay queue keeps the message.
+    nodes_.mute(1, 0);
+    cluster_.advance(150ms);
+    remove(receive().at(0));
+    EXPECT_TRUE(delete_if_empty());
+}
+
 TEST_P(HiddenMessagesTest, AFullQueueTakesItsDelayedMessages) {
     set_policy(amqp::Table().add_long("max-length", 1).add_string("overflow", "reject-publish"));
     delay_sends();
     for (const char* const body : {"a", "b"}) send(body);
     cluster_.advance(6s);
     ASSERT_EQ(cluster_.counts(1, queue_), "2 0 0");
-    // Without a dead-letter exchange, this overflow would drop the message too.
     set_policy(
         amqp::Table().add_long("max-length", 1).add_string("overflow", "reject-publish-dlx"));
     send("c");
