@@ -1,5 +1,6 @@
 // Tests MQTT publishes that meet the deletion of a queue as empty.
 #include "broker/core/api/tables.h"
+#include "broker/core/topology/topology.h"
 #include "tests/broker/core/support/sim_cluster.h"
 #include "tests/broker/mqtt/sim_devices.h"
 
