@@ -258,9 +258,10 @@ void CoreState::on_timer(Time now) {
     for (const storage::QueueUid uid : queue_limits_.run_timers()) {
         Queue* const queue = core_.topology.find_queue(uid);
         if (!queue) continue;
-        // A queue that delivers nothing keeps its clients' requests waiting, so it may be in use.
-        if (changes_.can_judge(queue->entry, DeletionCondition::unused) &&
-            (queue->awaits_auto_delete || !dispatcher_.is_held_back(*queue)))
+        // Without a lease, the requests of the queue's clients wait, so the queue may be in use.
+        const ShardPlace* const shard = queue->entry.shard;
+        if (changes_.can_judge(queue->entry) &&
+            (queue->awaits_auto_delete || !shard || shard->has_recent_lease(now.monotonic)))
             changes_.delete_queue(queue->entry);
         else
             queue_limits_.touch(*queue);

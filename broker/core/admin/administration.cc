@@ -271,11 +271,10 @@ void Administration::administer(AdminId id, RemoveQueue& request) {
         return answer(id, {AdminOutcome::not_empty, request.queue, 0});
     if (request.if_unused && !queue->consumers.empty())
         return answer(id, {AdminOutcome::in_use, request.queue, 0});
-    if ((request.if_empty || request.if_unused) &&
-        !changes_.can_judge(*entry, DeletionCondition::empty))
+    if ((request.if_empty || request.if_unused) && !changes_.can_judge(*entry))
         return answer(id, {AdminOutcome::unavailable, "the cluster has no majority", 0});
-    if (request.if_unused && (awaits_claims(*queue, core_.now.monotonic) ||
-                              !changes_.can_judge(*entry, DeletionCondition::unused)))
+    if (request.if_unused &&
+        (awaits_claims(*queue, core_.now.monotonic) || awaits_late_consumers(*queue)))
         return answer(id, {AdminOutcome::unavailable, "the queue's leader has changed", 0});
     AdminReply reply{AdminOutcome::done, {}, ready};
     if (core_.clustered()) {

@@ -58,12 +58,13 @@ bool ShardPlace::note_lease(Milliseconds until, Milliseconds now) {
     const bool had_lease = leader_lease_until > now;
     const bool was_confirmed = is_leader_confirmed(now);
     if (until == Milliseconds(0)) {
-        last_reply = Milliseconds(0);
+        last_reply = last_lease_end = Milliseconds(0);
     } else if (until > leader_lease_until) {
         if (now > last_reply + kReplyGapMax) first_reply = now;
         last_reply = now;
     }
     leader_lease_until = until;
+    if (until > now) last_lease_end = until;
     return until > now ? !had_lease : !was_confirmed && is_leader_confirmed(now);
 }
 
@@ -71,6 +72,10 @@ bool ShardPlace::is_leader_confirmed(Milliseconds now) const {
     if (leader_lease_until > now) return true;
     // A leader that was paused or cut off first gets replies to its messages from before that time.
     return now < last_reply + kReplyLastsFor && leader_lease_until > first_reply + kReplyGapMax;
+}
+
+bool ShardPlace::has_recent_lease(Milliseconds now) const {
+    return last_lease_end > now - kReplyLastsFor;
 }
 
 }  // namespace lvt::broker

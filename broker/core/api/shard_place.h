@@ -14,9 +14,6 @@ namespace lvt::broker {
 /// has left again.
 enum class ShardPart : std::uint8_t { keeps, leaves, left };
 
-/// A deletion that has both conditions counts as `unused`.
-enum class DeletionCondition : std::uint8_t { empty, unused };
-
 /// Clients wait this long for a shard leader. After that, the shard is treated as down.
 inline constexpr Milliseconds kLeaderTimeout{10'000};
 
@@ -60,11 +57,8 @@ struct ShardPlace {
     /// Returns true if this leader has its lease, or if a majority keeps replying to it, although
     /// too slowly for a lease without gaps.
     bool is_leader_confirmed(Milliseconds now) const;
-    /// Returns true if this leader knows enough to delete a queue under the condition.
-    bool can_judge(DeletionCondition condition, Milliseconds now) const {
-        return is_leader_confirmed(now) &&
-               !(condition == DeletionCondition::unused && awaits_consumers);
-    }
+    /// Returns true if this leader has its lease, or is in a short gap between two leases.
+    bool has_recent_lease(Milliseconds now) const;
 
     /// The list includes the members that have left.
     std::vector<Member> members;
@@ -80,6 +74,8 @@ struct ShardPlace {
     /// Between these monotonic times, a majority has replied to this leader without a long gap.
     Milliseconds first_reply{0};
     Milliseconds last_reply{0};
+    /// This is the end of the last lease that this leader has learned of in time.
+    Milliseconds last_lease_end{0};
     /// This node leads, and delivers nothing until the consumers of the previous leader attach.
     bool attaching = false;
     /// Some of those consumers may still attach. That lasts longer than deliveries can wait.

@@ -299,9 +299,9 @@ void ClusterChanges::propose_for(
     channel.session->last_proposal = propose(request, std::move(client));
 }
 
-bool ClusterChanges::can_judge(const QueueEntry& entry, DeletionCondition condition) const {
+bool ClusterChanges::can_judge(const QueueEntry& entry) const {
     return peers_.reaches_majority() &&
-           (!entry.shard || entry.shard->can_judge(condition, core_.now.monotonic));
+           (!entry.shard || entry.shard->is_leader_confirmed(core_.now.monotonic));
 }
 
 ChangeDefinitions ClusterChanges::begin_deletion(QueueEntry& entry, bool is_conditional) const {

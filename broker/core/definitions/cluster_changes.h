@@ -51,7 +51,7 @@ public:
     ChangeDefinitions begin_deletion(QueueEntry& entry, bool is_conditional) const;
     /// Returns false if the queue must not be deleted for being unused or empty now. Another leader
     /// may know better, or the deletion would apply only after an outage, to all later messages.
-    bool can_judge(const QueueEntry& entry, DeletionCondition condition) const;
+    bool can_judge(const QueueEntry& entry) const;
     /// Makes the connection's close wait for all that this node has proposed so far.
     void await_proposals(SessionState& session);
     /// Returns true, and parks the close, while the connection has unanswered proposals.

@@ -367,7 +367,7 @@ void Definitions::restore() {
 
 void Definitions::cancel_deletion(QueueEntry& entry) {
     entry.going = false;
-    if (entry.here && std::exchange(entry.here->stays_empty, false)) core_.list_to_run(*entry.here);
+    if (entry.here) entry.here->stays_empty = false;
 }
 
 void Definitions::carry_out(PutGlobalParameter& command) {

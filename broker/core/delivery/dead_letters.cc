@@ -275,20 +275,16 @@ bool DeadLetters::release_delayed(Queue& queue, const QueuedMessage& entry) {
     RemoteMoves moves = put(route, copy, &queue, nullptr);
     if (moves.empty()) return core_.settle(queue, entry.seq, *entry.message), true;
     RemoteMove::Original original{queue.uid, entry.seq, entry.message, moves.size()};
-    if (route.has_alternate && route.queues.empty())
+    if (route.has_alternate && route.queues.empty() && moves.size() == 1)
         original.due = std::make_unique<QueuedMessage>(entry);
     send_elsewhere(std::move(moves), queue, std::move(original));
     return true;
 }
 
 void DeadLetters::delay_again(Queue& queue, QueuedMessage entry) {
-    // The pause grows, because each attempt leaves a copy in a queue whose deletion may be cancelled.
-    constexpr Milliseconds kPauseMin{50};
-    constexpr Milliseconds kPauseMax{2000};
-    const std::uint64_t now = core_.wall_ms();
-    const Milliseconds overdue(static_cast<std::int64_t>(now - due_at_ms(*entry.message)));
-    queue.delayed->paused_until = core_.now.monotonic + std::clamp(overdue, kPauseMin, kPauseMax);
-    queue.delayed->add(std::move(entry), now);
+    constexpr Milliseconds kPause{50};
+    queue.delayed->paused_until = core_.now.monotonic + kPause;
+    queue.delayed->add(std::move(entry), core_.wall_ms());
 }
 
 bool DeadLetters::lacks_disk(const Route& route, const Message& message, bool is_urgent) {

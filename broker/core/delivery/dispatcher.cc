@@ -103,8 +103,7 @@ void Dispatcher::open(Queue& queue) {
 }
 
 [[gnu::flatten]] void Dispatcher::deliver(Queue& queue) {
-    if (queue.paused || !may_deliver(queue) || is_held_back(queue) || is_closed_for_deletion(queue))
-        return;
+    if (queue.paused || !may_deliver(queue) || is_held_back(queue)) return;
     while (queue.order.has_first()) {
         if (!queue.is_first_committed()) [[unlikely]] {
             if (queue.consumers.has_taker()) core_.commits.request();

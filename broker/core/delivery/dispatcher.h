@@ -58,11 +58,6 @@ public:
         return shard->leader_lease_until <= now || shard->attaching ||
                (queue.claimed && queue.claimed->awaits() && now < queue.claims_until);
     }
-    /// Returns true if the queue delivers nothing, because it is being deleted as empty. It has only
-    /// messages that count as later than the deletion, and their senders may repeat them.
-    bool is_closed_for_deletion(const Queue& queue) const {
-        return queue.stays_empty && core_.topology.supports(FeatureLevel::v0_5);
-    }
     /// Commits the delivery count of a redelivered message of a replicated quorum queue, so that
     /// x-delivery-count stays exact after a failover. The next leader infers a first delivery.
     void log_redelivery(Queue& queue, const QueuedMessage& entry);

@@ -46,10 +46,12 @@ bool has_hidden_messages(const CoreContext& core, const Queue& queue) {
            has_prepared_messages(queue, core.elapsed()) || has_delayed_messages(core, queue.entry);
 }
 
-Milliseconds last_in_flight(const Queue& queue, Milliseconds elapsed) {
-    // After a start or a failover, the queue holds them until the endpoint takes them over.
+bool holds_leases(const Queue& queue) {
     const ReservedMessages* const held = queue.held.get();
-    if (held && (held->awaits() || held->tally().count > held->delayed_count())) return elapsed;
+    return held && (held->awaits() || held->tally().count > held->delayed_count());
+}
+
+Milliseconds last_in_flight(const Queue& queue, Milliseconds elapsed) {
     Milliseconds last{0};
     for (const Consumer& consumer : queue.leasing) {
         consumer.unacked.for_each([&](const Unacked& one) {

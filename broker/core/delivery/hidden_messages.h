@@ -10,6 +10,10 @@ namespace lvt::broker {
 /// queue, messages that the SQS endpoint has prepared for later receives, or delayed SQS messages.
 bool has_hidden_messages(const CoreContext& core, const Queue& queue);
 
+/// Returns true if the queue may hold messages that were in flight before a start or a failover. It
+/// does until they return, or the SQS endpoint takes them over.
+bool holds_leases(const Queue& queue);
+
 /// Returns when a message that the SQS endpoint holds was last in flight, which is `elapsed` if one
 /// still is. Returns 0 if there is none.
 Milliseconds last_in_flight(const Queue& queue, Milliseconds elapsed);

@@ -79,7 +79,7 @@ bool awaits_held(const Queue& queue) {
 
 /// Such a message was confirmed as a message of this queue, and has only waited elsewhere.
 bool is_own_delayed_message(const Queue& queue, const Message& message) {
-    return message.provenance() != Provenance::moved &&
+    return message.provenance() == Provenance::delayed &&
            ByteView(message.exchange()) == delay_exchange(queue.entry.name);
 }
 
@@ -125,6 +125,10 @@ Route likely_targets(MessagePool& pool, const Queue& queue, const Message& messa
 }
 
 }  // namespace
+
+bool awaits_late_consumers(const Queue& queue) {
+    return queue.entry.shard && queue.entry.shard->awaits_consumers && queue.order.ready() > 0;
+}
 
 bool must_delay_purge(const Queue& queue, Milliseconds now) {
     return awaits_claims(queue, now) || awaits_held(queue);
@@ -420,6 +424,7 @@ std::vector<storage::QueueUid> QueueLimits::run_timers() {
             unused.push_back(queue->uid);
             retry_soon(*queue);
         }
+        if (holds_leases(*queue)) queue->last_used = core_.elapsed();
         const auto& expires = queue->entry.settings.expires_ms;
         if (expires && queue->consumers.empty()) {
             const Milliseconds end = end_of_use(*queue, Milliseconds(*expires), core_.elapsed());

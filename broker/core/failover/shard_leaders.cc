@@ -89,8 +89,8 @@ void ShardLeaders::change_leader(NodeId shard, NodeId node) {
     leader_wait_.wake();
 }
 
-void ShardLeaders::await_consumers(NodeId shard, cluster::Term term) {
-    Attaching attaching{term, {}, core_.now.monotonic + kAttachTimeout};
+void ShardLeaders::await_consumers(NodeId shard, cluster::Term term, NodeId deposed) {
+    Attaching attaching{term, {}, core_.now.monotonic + kAttachTimeout, deposed};
     for (const auto& [id, peer] : peers_.all())
         if (peer->up && takes_claims(*peer)) attaching.awaited.insert(id);
     const bool waits = !attaching.awaited.empty();
@@ -109,7 +109,8 @@ void ShardLeaders::on_timer() {
     for (auto at = attaching_.begin(); at != attaching_.end();) {
         const auto one = at++;
         if (one->second.until > core_.now.monotonic) continue;
-        if (core_.topology.shards().at(one->first).attaching) {
+        one->second.awaited.erase(one->second.deposed);
+        if (core_.topology.shards().at(one->first).attaching && !one->second.awaited.empty()) {
             one->second.until = core_.now.monotonic + kLateAttachTimeout;
             core_.topology.note_attaching(one->first, false, true);
             resume_queues(one->first);
@@ -199,12 +200,12 @@ void ShardLeaders::on_shard_gained(NodeId shard, cluster::Term term) {
     if (leaders_[shard].term > term) return;
     core_.log.log(
         LogLevel::info, "cluster: this node leads the queues of shard {:016x}", shard.value());
-    leaders_[shard] = {term, core_.node.id};
+    const Leader before = std::exchange(leaders_[shard], {term, core_.node.id});
     // The shard's messages are in the journal, which this node has not needed to index so far.
     core_.output.store.push_back(FollowJournalRequest{});
     for (const auto& [id, peer] : peers_.all())
         broker::tell(*peer, PeerLeads{shard, term.value(), true});
-    await_consumers(shard, term);
+    await_consumers(shard, term, before.node);
     change_leader(shard, core_.node.id);
 }
 

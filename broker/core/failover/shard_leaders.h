@@ -94,6 +94,8 @@ private:
         /// The nodes that have not yet reported all unacknowledged messages of their clients.
         std::set<cluster::NodeId> awaited;
         Milliseconds until{0};
+        /// This is the previous leader, or 0 if it has resigned. It probably hangs.
+        cluster::NodeId deposed;
     };
 
     /// This node's latest takeover of a shard (see deletion_fence.h).
@@ -103,7 +105,7 @@ private:
     };
 
     void change_leader(cluster::NodeId shard, cluster::NodeId node);
-    void await_consumers(cluster::NodeId shard, cluster::Term term);
+    void await_consumers(cluster::NodeId shard, cluster::Term term, cluster::NodeId deposed);
     void end_attaching(std::map<cluster::NodeId, Attaching>::iterator which);
     /// Resumes the deliveries of the shard's queues.
     void resume_queues(cluster::NodeId shard);

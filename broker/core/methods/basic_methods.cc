@@ -279,7 +279,7 @@ void BasicMethods::perform(ChannelState& channel, Cancel& command) {
     if (command.slot && command.slot == channel.reply_slot) replies_.forget(channel);
     amqp::BasicCancelOk ok{std::move(*command.consumer_tag)};
     if (queue && core_.clustered() && is_done_with(*queue) && !queue->entry.going &&
-        changes_.can_judge(queue->entry, DeletionCondition::unused)) {
+        changes_.can_judge(queue->entry)) {
         // The channel waits for the cluster to delete the queue, so the client cannot see it again.
         if (core_.observer) core_.observer->on_unused(queue->entry, "auto_delete");
         Proposal::Client client;
@@ -331,8 +331,7 @@ bool BasicMethods::is_done_with(const Queue& queue) const {
 void BasicMethods::queue_lost_consumer(Queue& queue) {
     if (is_done_with(queue)) {
         if (core_.observer) core_.observer->on_unused(queue.entry, "auto_delete");
-        if (changes_.can_judge(queue.entry, DeletionCondition::unused))
-            return changes_.delete_queue(queue.entry);
+        if (changes_.can_judge(queue.entry)) return changes_.delete_queue(queue.entry);
         queue.awaits_auto_delete = true;
         queue_limits_.retry_soon(queue);
     }
@@ -413,8 +412,7 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
     }
     queue_limits_.touch(queue);
     if (queue.needs_limit_checks && !core_.clock.is_held()) dispatcher_.drop_expired_for_get(queue);
-    if (queue.order.ready() == 0 || dispatcher_.is_closed_for_deletion(queue) ||
-        (!queue.behind && dispatcher_.withholds_from_get(queue))) {
+    if (queue.order.ready() == 0 || (!queue.behind && dispatcher_.withholds_from_get(queue))) {
         count_get_empty(queue, channel);
         sessions_.reply(channel, amqp::BasicGetEmpty{});
         return {};

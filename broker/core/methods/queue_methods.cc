@@ -79,18 +79,21 @@ bool wait_for_consumers(
     return true;
 }
 
-DeletionCondition condition_of(const amqp::QueueDelete& method) {
-    return method.if_unused ? DeletionCondition::unused : DeletionCondition::empty;
+/// Returns true if the deletion's condition cannot be judged yet, as in each change of leader.
+bool must_wait_to_judge(const Queue& queue, const amqp::QueueDelete& method, Milliseconds now) {
+    const ShardPlace* const shard = queue.entry.shard;
+    if (!shard || !(method.if_empty || method.if_unused)) return false;
+    return !shard->is_leader_confirmed(now) || (method.if_unused && awaits_late_consumers(queue));
 }
 
-/// In each change of leader, a condition cannot be judged for a moment, so the method waits.
-Done wait_to_judge(
-    Sessions& sessions, ChannelState& channel, Queue& queue, const amqp::QueueDelete& method,
-    Milliseconds now) {
-    const ShardPlace* const shard = queue.entry.shard;
-    if (sessions.is_draining() || !shard || shard->can_judge(condition_of(method), now))
-        return no_majority_error();
-    sessions.wait_for_queue(channel, queue, perform_again(channel, method));
+/// A connection that ends cannot wait. Its later methods still run, but its close fails.
+template <class M>
+Done wait_or_skip(
+    Sessions& sessions, ChannelState& channel, Queue& queue, const M& method, const char* doubt) {
+    if (sessions.is_draining())
+        sessions.deny_close(key_of(channel), doubt);
+    else
+        sessions.wait_for_queue(channel, queue, perform_again(channel, method));
     return {};
 }
 
@@ -357,14 +360,8 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueuePurge& method) {
     if (!(*found)->here) return remote_.purge(channel, **found, method.no_wait);
     Queue& queue = *(*found)->here;
     LVT_TRY(check_purgeable(queue));
-    if (must_delay_purge(queue, core_.now.monotonic)) {
-        // A connection that ends cannot wait, and must not take the messages that only look ready.
-        if (sessions_.is_draining())
-            sessions_.deny_close(key_of(channel), "a queue may not have been purged");
-        else
-            sessions_.wait_for_queue(channel, queue, perform_again(channel, method));
-        return {};
-    }
+    if (must_delay_purge(queue, core_.now.monotonic))
+        return wait_or_skip(sessions_, channel, queue, method, "a queue may not have been purged");
     const auto count = static_cast<std::uint32_t>(dispatcher_.purge(queue));
     if (queue.persistent) channel.last_ticket = core_.commits.ticket();
     if (method.no_wait) return {};
@@ -408,8 +405,10 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
     if (method.if_unused && !queue.stream && !queue.consumers.empty()) return refuse("in use");
     if (method.if_empty && (ready > 0 || has_hidden_messages(core_, queue)))
         return refuse("not empty");
-    if ((method.if_empty || method.if_unused) && !changes_.can_judge(*entry, condition_of(method)))
-        return wait_to_judge(sessions_, channel, *entry->here, method, core_.now.monotonic);
+    if (must_wait_to_judge(queue, method, core_.now.monotonic))
+        return wait_or_skip(sessions_, channel, *entry->here, method, "a queue was not deleted");
+    if ((method.if_empty || method.if_unused) && !changes_.can_judge(*entry))
+        return no_majority_error();
     // A large number of bindings is removed over several turns first, so that no client sees a
     // half-deleted queue. A condition could fail in a later turn, when they are gone.
     if (!core_.clustered() && !sessions_.is_draining() && !method.if_empty && !method.if_unused &&

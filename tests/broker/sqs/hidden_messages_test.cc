@@ -238,6 +238,15 @@ TEST_P(HiddenMessagesTest, TheExpiryStartsWhenAMessageReturns) {
     EXPECT_EQ(receive().size(), 1U);
 }
 
+TEST_P(HiddenMessagesTest, TheExpiryStartsWhenAMessageReturnsToTheNextLeader) {
+    send("a");
+    ASSERT_EQ(receive().size(), 1U);
+    set_policy(amqp::Table().add_long("expires", 8000));
+    cluster_.crash(0);
+    cluster_.advance(37s);
+    EXPECT_EQ(receive().size(), 1U);
+}
+
 TEST_P(HiddenMessagesTest, AnAbandonedQueueWithABacklogExpires) {
     // The backlog is larger than a FIFO queue's window.
     for (int job = 0; job < 40; ++job) send(std::to_string(job), std::string(200'000, 'x'));

@@ -44,6 +44,9 @@ TEST_F(LeaderConfirmation, LastsWhileSlowRepliesKeepComing) {
 TEST_F(LeaderConfirmation, CoversTheGapsBetweenShortLeases) {
     (void)reply_for(1s, 230ms);
     EXPECT_TRUE(place.is_leader_confirmed(now + 49ms));
+    EXPECT_TRUE(place.has_recent_lease(now + 49ms));
+    (void)reply_for(1s, 400ms);
+    EXPECT_FALSE(place.has_recent_lease(now));
 }
 
 TEST_F(LeaderConfirmation, IgnoresRepliesFromBeforeAPause) {

@@ -43,7 +43,8 @@ protected:
         home.publish_with(1, "later", "", properties.build(), "due");
     }
     /// A delayed message becomes due while `node` deletes its queue as empty.
-    void delete_while_due(std::size_t node, ByteView second_queue = "") {
+    void delete_while_due(
+        std::size_t node, ByteView second_queue = "", SimClient* worker = nullptr) {
         amqp::ExchangeDeclare exchange{
             .exchange = "later", .type = "x-delayed-message", .durable = true};
         exchange.arguments.add_string("x-delayed-type", "fanout");
@@ -56,6 +57,7 @@ protected:
         bind(home, "work", "later");
         if (!second_queue.empty()) bind(home, second_queue, "later");
         bind(home, "unrouted", "amq.fanout");
+        if (worker) worker->consume(1, "work", true);
         publish_delayed();
         nodes.hold_metadata(node, true);
         janitor.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
@@ -260,7 +262,9 @@ TEST_P(LateDeletionTest, ADueDelayedMessageWaitsForTheEndOfTheDeletion) {
 }
 
 TEST_P(LateDeletionTest, ADueDelayedMessageWaitsForADeletionAtAnotherNode) {
-    delete_while_due(2);
+    SimClient& worker = nodes.client(2);
+    delete_while_due(2, "", &worker);
+    EXPECT_TRUE(worker.take_bodies().empty());
     EXPECT_EQ(rest("unrouted").size(), 1U);
 }
 
@@ -403,18 +407,26 @@ TEST_P(LateDeletionTest, AQueueWhoseDeletionIsCancelledHasWhatWasConfirmedMeanwh
     EXPECT_EQ(rest("work").size(), 2U);
 }
 
-TEST_P(LateDeletionTest, AQueueThatIsBeingDeletedAsEmptyDeliversNoRejectedMessage) {
+TEST_P(LateDeletionTest, AQueueServesItsConsumersUntilItsDeletionIsApplied) {
     home.declare_queue(1, "work");
     SimClient& worker = nodes.client(0);
     worker.consume(1, "work", true);
     nodes.hold_metadata(0, true);
     home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
     pass(10);
-    publish_mandatory(client, "", "work");
+    publish_numbers(client, "work", 0, 1);
     pass(100);
-    client.expect<amqp::BasicNack>();
-    EXPECT_TRUE(worker.take_bodies().empty());
-    EXPECT_FALSE(worker.get(1, "work"));
+    client.expect<amqp::BasicAck>();
+    EXPECT_EQ(worker.take_bodies(), numbers(0, 1));
+}
+
+TEST_P(LateDeletionTest, IfUnusedDoesNotWaitForALeaderThatHangs) {
+    nodes.freeze(0);
+    pass(2000);
+    client.send(1, amqp::QueueDelete{.queue = "q", .if_unused = true});
+    nodes.hold_metadata(0, true);
+    pass(200);
+    EXPECT_EQ(nodes.node(2).core().topology().find_vhost("/")->find_queue("q"), nullptr);
 }
 
 TEST_P(LateDeletionTest, IfUnusedWaitsForTheConsumersOfASlowNode) {
@@ -422,6 +434,9 @@ TEST_P(LateDeletionTest, IfUnusedWaitsForTheConsumersOfASlowNode) {
     nodes.client(2).consume(1, "work", true);
     nodes.stall(2, 1);
     hand_over("work", 0, 1);
+    publish_numbers(client, "work", 0, 1);
+    pass(100);
+    client.expect<amqp::BasicAck>();
     client.send(1, amqp::QueueDelete{.queue = "work", .if_unused = true});
     pass(100);
     nodes.unstall_all();
@@ -431,10 +446,9 @@ TEST_P(LateDeletionTest, IfUnusedWaitsForTheConsumersOfASlowNode) {
 }
 
 TEST_P(LateDeletionTest, IfUnusedWaitsOnlyBrieflyForANodeThatHangs) {
-    home.declare_queue(1, "work");
     nodes.stall(2, 1);
-    hand_over("work", 0, 1);
-    client.send(1, amqp::QueueDelete{.queue = "work", .if_unused = true});
+    hand_over("q", 0, 1);
+    client.send(1, amqp::QueueDelete{.queue = "q", .if_unused = true});
     pass(4000);
     client.expect<amqp::QueueDeleteOk>();
 }
