@@ -14,6 +14,9 @@ namespace lvt::broker {
 /// Returns the change that a new leader proposes. Requires FeatureLevel::v0_5.
 ChangeDefinitions takeover_fence(cluster::NodeId shard, cluster::NodeId leader, cluster::Term term);
 
+/// Returns true if a conditional deletion of the queue gets a fence.
+bool is_fenced(const Topology& topology, const QueueEntry& queue);
+
 /// Returns a deletion that is valid only until the next takeover is applied.
 ChangeDefinitions fenced_deletion(const Topology& topology, const QueueEntry& queue);
 

@@ -273,18 +273,9 @@ bool DeadLetters::release_delayed(Queue& queue, const QueuedMessage& entry) {
     if (core_.observer) core_.observer->on_forwarded(queue.entry, *copy, route);
     core_.copies.charge(route, *copy);
     RemoteMoves moves = put(route, copy, &queue, nullptr);
-    if (moves.empty()) return core_.settle(queue, entry.seq, *entry.message), true;
-    RemoteMove::Original original{queue.uid, entry.seq, entry.message, moves.size()};
-    if (route.has_alternate && route.queues.empty() && moves.size() == 1)
-        original.due = std::make_unique<QueuedMessage>(entry);
-    send_elsewhere(std::move(moves), queue, std::move(original));
+    if (!mover_.move(std::move(moves), queue, entry.seq, entry.message))
+        core_.settle(queue, entry.seq, *entry.message);
     return true;
-}
-
-void DeadLetters::delay_again(Queue& queue, QueuedMessage entry) {
-    constexpr Milliseconds kPause{50};
-    queue.delayed->paused_until = core_.now.monotonic + kPause;
-    queue.delayed->add(std::move(entry), core_.wall_ms());
 }
 
 bool DeadLetters::lacks_disk(const Route& route, const Message& message, bool is_urgent) {

@@ -45,9 +45,6 @@ public:
     void add_rejected(const Enqueued& enqueued);
     /// Routes a delayed message that has become due. Returns false if it must wait.
     bool release_delayed(Queue& queue, const QueuedMessage& entry);
-    /// Takes back a due message that its queues have passed over. It is routed again after a pause,
-    /// in which their deletion can end.
-    void delay_again(Queue& queue, QueuedMessage entry);
     /// Returns true, and warns, if the CopyBudget holds such a copy back.
     bool lacks_disk(const Route& route, const Message& message, bool is_urgent);
 

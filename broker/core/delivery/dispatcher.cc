@@ -210,11 +210,6 @@ void Dispatcher::open(Queue& queue) {
 
 bool Dispatcher::release_due(Queue& queue, std::uint64_t now) {
     DelayedMessages& delayed = *queue.delayed;
-    if (delayed.paused_until > core_.now.monotonic) {
-        queue_limits_.arm(queue, delayed.paused_until);
-        delayed.stalled = true;
-        return false;
-    }
     while (!core_.work.is_over()) {
         if (queue.in_transit_bytes >= DelayedMessages::kTransitBytesMax ||
             queue_limits_.wait_for_journal(queue)) {

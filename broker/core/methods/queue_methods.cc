@@ -8,6 +8,7 @@
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/default_queue_type.h"
 #include "broker/core/definitions/definitions.h"
+#include "broker/core/definitions/deletion_fence.h"
 #include "broker/core/definitions/new_features.h"
 #include "broker/core/definitions/session_expiry.h"
 #include "broker/core/delivery/dispatcher.h"
@@ -82,7 +83,7 @@ bool wait_for_consumers(
 /// Returns true if the deletion's condition cannot be judged yet, as in each change of leader.
 bool must_wait_to_judge(const Queue& queue, const amqp::QueueDelete& method, Milliseconds now) {
     const ShardPlace* const shard = queue.entry.shard;
-    if (!shard || !(method.if_empty || method.if_unused)) return false;
+    if (!shard) return false;
     return !shard->is_leader_confirmed(now) || (method.if_unused && awaits_late_consumers(queue));
 }
 
@@ -405,10 +406,15 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
     if (method.if_unused && !queue.stream && !queue.consumers.empty()) return refuse("in use");
     if (method.if_empty && (ready > 0 || has_hidden_messages(core_, queue)))
         return refuse("not empty");
-    if (must_wait_to_judge(queue, method, core_.now.monotonic))
-        return wait_or_skip(sessions_, channel, *entry->here, method, "a queue was not deleted");
-    if ((method.if_empty || method.if_unused) && !changes_.can_judge(*entry))
-        return no_majority_error();
+    // A connection that ends cannot wait. If no message is at stake, the fence is protection enough.
+    const bool is_hurried =
+        sessions_.is_draining() && ready == 0 && is_fenced(core_.topology, *entry);
+    if ((method.if_empty || method.if_unused) && !is_hurried) {
+        if (must_wait_to_judge(queue, method, core_.now.monotonic))
+            return wait_or_skip(
+                sessions_, channel, *entry->here, method, "a queue was not deleted");
+        if (!changes_.can_judge(*entry)) return no_majority_error();
+    }
     // A large number of bindings is removed over several turns first, so that no client sees a
     // half-deleted queue. A condition could fail in a later turn, when they are gone.
     if (!core_.clustered() && !sessions_.is_draining() && !method.if_empty && !method.if_unused &&

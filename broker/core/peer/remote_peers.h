@@ -74,8 +74,6 @@ struct RemoteMove {
         Ticket began = {};
         /// It is null unless an operator moves the message.
         std::shared_ptr<MoveProgress> progress = {};
-        /// This holds a delayed message that is routed again if all its queues pass it over.
-        std::unique_ptr<QueuedMessage> due = {};
     };
     /// Null: there is nothing to settle.
     std::shared_ptr<Original> original;
@@ -85,8 +83,6 @@ struct RemoteMove {
     std::vector<storage::QueueUid> unserved = {};
     /// The node did not serve one of them, or had no room there.
     bool refused = false;
-    /// All the queues are deleted, or are being deleted as empty.
-    bool is_passed_over = false;
 };
 
 /// By the nodes that serve their queues, or by the shard where none does.

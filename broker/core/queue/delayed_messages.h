@@ -38,8 +38,6 @@ public:
     static constexpr std::uint64_t kTransitBytesMax = 1024 * 1024;
     /// Messages are due, but too many bytes are in transit. No more are read until they have left.
     bool stalled = false;
-    /// No message is routed before this monotonic time.
-    Milliseconds paused_until{0};
 
     void add(QueuedMessage entry, std::uint64_t now);
     /// Moves one message out of a near slot. Returns false if there is none, or if it is in a page.

@@ -63,17 +63,6 @@ Exchange* delayed_by(const std::vector<Queue*>& queues, const Message& message) 
     return queues.front()->entry.vhost->find_exchange(message.exchange());
 }
 
-/// Returns true if the sender of a delayed message routes it again after the deletion of its queues
-/// (DeadLetters::release_delayed). A consumer must not get it from them as well.
-bool is_routed_again(
-    const Topology& topology, Exchange& exchange, const std::vector<Queue*>& queues,
-    const Message& message) {
-    if (!all_stay_empty(queues) || !topology.supports(FeatureLevel::v0_5)) return false;
-    Route route;
-    queues.front()->entry.vhost->route(&exchange, message, route);
-    return route.has_alternate && route.size() == queues.size();
-}
-
 }  // namespace
 
 ForwardedPublishes::Published ForwardedPublishes::publish(
@@ -89,11 +78,8 @@ ForwardedPublishes::Published ForwardedPublishes::publish(
         else
             misses_queue = misses_queue || !is_deleted(core_.topology, uid);
     }
-    if (Exchange* const delaying = delayed_by(queues, *published)) {
-        if (!misses_queue && is_routed_again(core_.topology, *delaying, queues, *published))
-            return {Acceptance::passed_over};
+    if (Exchange* const delaying = delayed_by(queues, *published))
         delaying->forwarded_delays.note_arrival();
-    }
     const Enqueued enqueued = enqueuer_.enqueue(queues, MessagePtr(published), Origin::publisher);
     dead_letters_.add_rejected(enqueued);
     const Published out{misses_queue ? Acceptance::refused : enqueued.acceptance, enqueued.stored};

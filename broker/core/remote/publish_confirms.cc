@@ -128,8 +128,6 @@ Result<void> PublishConfirms::handle(RemoteNode& peer, PeerPassedOver& item) {
         found->is_passed_over |= found->number == item.number;
         return {};
     }
-    if (auto* const move = std::get_if<RemoteMove>(&found->what))
-        move->is_passed_over |= found->number == item.number;
     const auto* const run = std::get_if<AwaitedPublish::Run>(&found->what);
     if (run && !run->needs_queue) return {};
     // A publish without a RemoteWait has no other part.

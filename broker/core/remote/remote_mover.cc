@@ -70,12 +70,9 @@ void RemoteMover::move_to(cluster::NodeId node, RemoteMove move) {
         return peer.up ? send_move(peer, std::move(move)) : keep_move(peer, std::move(move));
     }
     const bool can_return = move.original && move.original->sent;
-    const Acceptance acceptance =
-        can_return && forwarded_publishes_.is_any_full(move.queues, *move.copy)
-            ? Acceptance::refused
-            : forwarded_publishes_.publish(move.queues, move.copy).acceptance;
-    move.refused = acceptance != Acceptance::taken;
-    move.is_passed_over = acceptance == Acceptance::passed_over;
+    move.refused =
+        (can_return && forwarded_publishes_.is_any_full(move.queues, *move.copy)) ||
+        forwarded_publishes_.publish(move.queues, move.copy).acceptance != Acceptance::taken;
     moved_here_.push_back(std::move(move));
     core_.commits.request();
     core_.wait({core_.commits.ticket(), {}, Waiter::MovedHere{}});
@@ -174,7 +171,7 @@ void RemoteMover::forward_move(RemoteMove move) {
         part.queues.push_back(uid);
     }
     if (parts.empty()) {
-        move.refused = move.is_passed_over = true;
+        move.refused = true;
         return settle_move(move);
     }
     if (move.original) move.original->awaited += parts.size() - 1;
@@ -190,7 +187,6 @@ void RemoteMover::settle_move(const RemoteMove& move) {
         original.misses = true;
     else if (original.death)
         std::ranges::copy(move.queues, std::back_inserter(original.death->arrived));
-    if (!move.is_passed_over) original.due.reset();
     ASSERT(original.awaited > 0);
     if (--original.awaited > 0) return;
     if (MoveProgress* const progress = original.progress.get()) {
@@ -211,7 +207,6 @@ void RemoteMover::settle_move(const RemoteMove& move) {
         return dead_letters_.hold(*queue, std::move(*original.death));
     if (original.sent && original.misses)
         return dead_letters_.requeue(*queue, std::move(*original.sent));
-    if (original.due) return dead_letters_.delay_again(*queue, std::move(*original.due));
     if (original.death) ++core_.stats.deaths_arrived;
     core_.settle(*queue, original.seq, *original.message);
 }

@@ -42,30 +42,6 @@ protected:
         properties.set_headers(headers);
         home.publish_with(1, "later", "", properties.build(), "due");
     }
-    /// A delayed message becomes due while `node` deletes its queue as empty.
-    void delete_while_due(
-        std::size_t node, ByteView second_queue = "", SimClient* worker = nullptr) {
-        amqp::ExchangeDeclare exchange{
-            .exchange = "later", .type = "x-delayed-message", .durable = true};
-        exchange.arguments.add_string("x-delayed-type", "fanout");
-        exchange.arguments.add_string("alternate-exchange", "amq.fanout");
-        home.call<amqp::ExchangeDeclareOk>(1, exchange);
-        // A queue that is not durable is outside the delay queue's shard.
-        SimClient& janitor = nodes.client(node);
-        janitor.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "work"});
-        home.declare_queue(1, "unrouted");
-        bind(home, "work", "later");
-        if (!second_queue.empty()) bind(home, second_queue, "later");
-        bind(home, "unrouted", "amq.fanout");
-        if (worker) worker->consume(1, "work", true);
-        publish_delayed();
-        nodes.hold_metadata(node, true);
-        janitor.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
-        pass(500);
-        nodes.hold_metadata(node, false);
-        pass(1000);
-        ASSERT_FALSE(exists());
-    }
     bool exists() {
         return nodes.node(2).core().topology().find_vhost("/")->find_queue("work") != nullptr;
     }
@@ -257,21 +233,24 @@ TEST_P(LateDeletionTest, ACommitDoesNotRouteThroughALaterExchangeOfTheSameName) 
 }
 
 TEST_P(LateDeletionTest, ADueDelayedMessageWaitsForTheEndOfTheDeletion) {
-    delete_while_due(0);
+    amqp::ExchangeDeclare exchange{
+        .exchange = "later", .type = "x-delayed-message", .durable = true};
+    exchange.arguments.add_string("x-delayed-type", "fanout");
+    exchange.arguments.add_string("alternate-exchange", "amq.fanout");
+    home.call<amqp::ExchangeDeclareOk>(1, exchange);
+    // A queue that is not durable is outside the delay queue's shard.
+    home.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "work"});
+    home.declare_queue(1, "unrouted");
+    bind(home, "work", "later");
+    bind(home, "unrouted", "amq.fanout");
+    publish_delayed();
+    nodes.hold_metadata(0, true);
+    home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true});
+    pass(200);
+    nodes.hold_metadata(0, false);
+    pass(1000);
+    ASSERT_FALSE(exists());
     EXPECT_EQ(rest("unrouted").size(), 1U);
-}
-
-TEST_P(LateDeletionTest, ADueDelayedMessageWaitsForADeletionAtAnotherNode) {
-    SimClient& worker = nodes.client(2);
-    delete_while_due(2, "", &worker);
-    EXPECT_TRUE(worker.take_bodies().empty());
-    EXPECT_EQ(rest("unrouted").size(), 1U);
-}
-
-TEST_P(LateDeletionTest, ADueDelayedMessageThatOneQueueTakesIsNotRoutedAgain) {
-    delete_while_due(2, "q");
-    EXPECT_EQ(rest().size(), 4U);
-    EXPECT_TRUE(rest("unrouted").empty());
 }
 
 TEST_P(LateDeletionTest, ADeletionThatCanLoseNothingDoesNotStallADelayedExchange) {
@@ -418,6 +397,20 @@ TEST_P(LateDeletionTest, AQueueServesItsConsumersUntilItsDeletionIsApplied) {
     pass(100);
     client.expect<amqp::BasicAck>();
     EXPECT_EQ(worker.take_bodies(), numbers(0, 1));
+}
+
+TEST_P(LateDeletionTest, AConnectionThatClosesDeletesAnEmptyQueueWithoutALease) {
+    home.declare_queue(1, "work");
+    client.declare_queue(1, "results");
+    mute_leader();
+    pass(300);
+    home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true, .no_wait = true});
+    home.publish(1, "", "results", "done");
+    home.send(0, amqp::ConnectionClose{});
+    pass(50);
+    home.expect<amqp::ConnectionCloseOk>();
+    EXPECT_FALSE(exists());
+    EXPECT_EQ(rest("results").size(), 1U);
 }
 
 TEST_P(LateDeletionTest, IfUnusedDoesNotWaitForALeaderThatHangs) {
