@@ -13,6 +13,7 @@
 #include "broker/core/delivery/queue_limits.h"
 #include "broker/core/remote/consumer_failover.h"
 #include "broker/core/topology/configured_rules.h"
+#include "broker/core/topology/delay_placement.h"
 #include "broker/core/topology/queue_arguments.h"
 
 namespace lvt::broker {
@@ -253,6 +254,9 @@ void Definitions::drop_queue(QueueEntry& entry) {
     if (entry.here) {
         drop_consumers(*entry.here);
         ++core_.stats.queues_deleted;
+        // The delayed SQS messages of this queue will not arrive.
+        if (Exchange* const delaying = entry.vhost->find_exchange(delay_exchange(entry.name)))
+            delaying->forwarded_delays = {};
         waiting = forget(*entry.here);
     }
     if (entry.persistent) forget_parameters(entry.uid);

@@ -34,6 +34,13 @@ RemoteWaitPtr part_of(const RemoteWaitPtr& transaction) {
     return wait;
 }
 
+/// Returns true if this node has led the queue of a delayed SQS message since its creation. All its
+/// delayed messages have then passed through this node.
+bool has_always_led(VirtualHost& vhost, const Message& message) {
+    const QueueEntry* const queue = vhost.find_queue(message.routing_key());
+    return queue && queue->replicated && queue->here && queue->here->served_since == 0;
+}
+
 /// Makes the publish fail if so many of its parts pass the message over.
 void count_takers(
     const Topology& topology, RemoteWait& wait, const Message& message, std::size_t takers) {
@@ -231,7 +238,8 @@ void RemotePublishes::add_elsewhere(
             due_at_ms(*parts.message),
             core_.wall_ms(),
             core_.topology.placement_epoch(),
-            delaying->messages_delayed() == 0);
+            delaying->messages_delayed() == 0 ||
+                has_always_led(*channel.session->vhost, *parts.message));
     // An import or a redrive has one queue, so its publish is the next one to this node.
     if (parts.is_checked(queue))
         tell(
