@@ -300,8 +300,11 @@ void ClusterChanges::propose_for(
 }
 
 bool ClusterChanges::can_judge(const QueueEntry& entry) const {
-    return peers_.reaches_majority() &&
-           (!entry.shard || entry.shard->is_leader_confirmed(core_.now.monotonic));
+    if (!peers_.reaches_majority()) return false;
+    const ShardPlace* const shard = entry.shard;
+    if (!shard || shard->leader_lease_until > core_.now.monotonic) return true;
+    return shard->is_leader_confirmed(core_.now.monotonic) &&
+           !has_foreign_fence(core_.topology, entry);
 }
 
 ChangeDefinitions ClusterChanges::begin_deletion(QueueEntry& entry, bool is_conditional) const {

@@ -32,6 +32,11 @@ bool is_fenced(const Topology& topology, const QueueEntry& queue) {
     return queue.replicated && topology.supports(FeatureLevel::v0_5);
 }
 
+bool has_foreign_fence(const Topology& topology, const QueueEntry& queue) {
+    const Bytes fence = stored_fence(topology, fence_name(queue.home));
+    return !fence.empty() && !fence.starts_with(fmt::format("{} ", queue.server.value()));
+}
+
 ChangeDefinitions fenced_deletion(const Topology& topology, const QueueEntry& queue) {
     ChangeDefinitions request;
     request.commands.emplace_back(DeleteQueue{queue.vhost->name(), queue.name, queue.uid});

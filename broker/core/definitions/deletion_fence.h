@@ -17,6 +17,10 @@ ChangeDefinitions takeover_fence(cluster::NodeId shard, cluster::NodeId leader, 
 /// Returns true if a conditional deletion of the queue gets a fence.
 bool is_fenced(const Topology& topology, const QueueEntry& queue);
 
+/// Returns true if the last takeover of the queue's shard is that of another node than its leader.
+/// A leader without a lease may then be replaced, and its deletion would pass the successor's fence.
+bool has_foreign_fence(const Topology& topology, const QueueEntry& queue);
+
 /// Returns a deletion that is valid only until the next takeover is applied.
 ChangeDefinitions fenced_deletion(const Topology& topology, const QueueEntry& queue);
 

@@ -407,8 +407,9 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
     if (method.if_empty && (ready > 0 || has_hidden_messages(core_, queue)))
         return refuse("not empty");
     // A connection that ends cannot wait. If no message is at stake, the fence is protection enough.
-    const bool is_hurried =
-        sessions_.is_draining() && ready == 0 && is_fenced(core_.topology, *entry);
+    const bool is_hurried = sessions_.is_draining() && ready == 0 &&
+                            is_fenced(core_.topology, *entry) &&
+                            !has_foreign_fence(core_.topology, *entry);
     if ((method.if_empty || method.if_unused) && !is_hurried) {
         if (must_wait_to_judge(queue, method, core_.now.monotonic))
             return wait_or_skip(
