@@ -84,6 +84,12 @@ void ClusterServer::Node::hand_leadership_to(cluster::NodeId heir) {
     serve();
 }
 
+void ClusterServer::Node::resign() {
+    if (!membership_) return;
+    membership_->resign(now_ms(), [this](cluster::NodeId id) { return is_there(id); });
+    serve();
+}
+
 bool ClusterServer::Node::is_there(cluster::NodeId id) const {
     return formation_->peers().is_heard(id);
 }

@@ -164,6 +164,15 @@ class ReplicatedTest(OperateCase):
         bodies.append(next(coming)[2])
         self.assertEqual(numbers(0, 4), bodies)
 
+    def test_a_node_that_stops_hands_the_definitions_over_first(self):
+        # Its queues would otherwise wait for an election.
+        leader = self.leader(self.cluster())
+        # The node waits for this client, and so learns of its successor.
+        self.connect(leader)
+        before = len(leader.log())
+        self.assertEqual(0, leader.stop())
+        self.assertRegex(leader.log()[before:], r"node \w+ leads the cluster")
+
     def test_a_message_larger_than_a_frame_between_nodes(self):
         home, other, third = self.cluster().nodes
         self.channel(home).queue_declare("q", durable=True)
