@@ -17,6 +17,8 @@ constexpr std::size_t kLookAheadBytesMax = std::size_t{1024} * 1024;
 constexpr Milliseconds kSearchInterval{1'000};
 /// The core may send no more confirms after it has ended the session, and a stop is waiting.
 constexpr Milliseconds kDismissalTimeout{1'000};
+/// This suffices to read the input that has waited in the socket.
+constexpr Milliseconds kEvictionDelay{200};
 
 }  // namespace
 
@@ -211,8 +213,11 @@ void Session::on_notice(Notice notice) {
             if (state_ == State::claiming) continue_claim();
             return;
         case Notice::evicted:
-            return context_.fail(
-                Reason::session_taken_over, "another connection has the same client ID");
+            if (state_ != State::running || !queues_.stop_ending_groups()) return evict();
+            // The input behind the UNSUBSCRIBE may have publishes and a DISCONNECT.
+            is_evicted_ = true;
+            context_.deadline = context_.now.monotonic + kEvictionDelay;
+            return;
         case Notice::will_stored:
         case Notice::will_not_stored:
             if (will_) will_->is_stored = notice == Notice::will_stored;
@@ -236,6 +241,10 @@ void Session::on_notice(Notice notice) {
             if (state_ == State::running) queues_.on_group(notice == Notice::group_is_abandoned);
             return;
     }
+}
+
+void Session::evict() {
+    context_.fail(Reason::session_taken_over, "another connection has the same client ID");
 }
 
 void Session::apply(const ChannelFailed& failed) {
@@ -289,6 +298,8 @@ void Session::flush() {
 void Session::on_deadline() {
     if (state_ < State::running) {
         on_handshake_timer();
+    } else if (state_ == State::running && is_evicted_) {
+        evict();
     } else if (state_ == State::running) {
         has_lost_socket_ ? end() : check_keep_alive();
     } else if (state_ == State::draining) {

@@ -98,6 +98,7 @@ private:
     void apply(const ConsumerCancelled& cancelled);
     void apply(const Throttle& throttle);
     void on_notice(Notice notice);
+    void evict();
     template <class Effect>
     void apply(const Effect& /*effect*/) {}
     /// Makes a persistent session wait until it knows that no newer connection has taken over.
@@ -137,6 +138,8 @@ private:
     bool has_disconnected_ = false;
     /// The session still handles the input that has waited, which can end with a DISCONNECT.
     bool has_lost_socket_ = false;
+    /// Another connection waits for the client ID, and gets it at the deadline.
+    bool is_evicted_ = false;
     /// The client has asked for a session that ends with the connection.
     bool is_transient_ = false;
     bool is_bridge_ = false;

@@ -40,7 +40,8 @@ void Session::report_failure() {
 void Session::on_disconnect() {
     has_lost_socket_ = true;
     if (state_ < State::running) end();
-    if (state_ == State::running) context_.deadline = context_.now.monotonic + kDrainTimeout;
+    if (state_ == State::running && !is_evicted_)
+        context_.deadline = context_.now.monotonic + kDrainTimeout;
     finish_event();
     if (state_ == State::ended) context_.deadline.reset();
 }

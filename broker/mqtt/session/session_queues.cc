@@ -227,19 +227,29 @@ void SessionQueues::store_entry(const Change::Entry& entry) {
 }
 
 void SessionQueues::on_group(bool is_abandoned) {
+    if (!ends_groups_) return;
     amqp::QueueDelete remove;
     remove.queue = shared_declaration(change_->left_groups.back()).queue;
     remove.if_unused = true;
     change_->left_groups.pop_back();
     if (!is_abandoned) return finish_change();
     // The deletion fails while a clean session is a member.
-    context_.link.perform(
-        std::move(remove), [this](const amqp::AmqpError* /*in_use*/) { finish_change(); });
+    context_.link.perform(std::move(remove), [this](const amqp::AmqpError* /*in_use*/) {
+        if (ends_groups_) finish_change();
+    });
+}
+
+bool SessionQueues::stop_ending_groups() {
+    if (!change_ || !change_->is_ending_groups) return false;
+    ends_groups_ = false;
+    finish_change();
+    return true;
 }
 
 void SessionQueues::finish_change() {
     Change& change = *change_;
-    if (!change.left_groups.empty() && !context_.failure)
+    change.is_ending_groups = ends_groups_ && !change.left_groups.empty() && !context_.failure;
+    if (change.is_ending_groups)
         return context_.host.check_group(
             context_.claimed_key, context_.address(), change.left_groups.back());
     if (change.denial) context_.fail(*change.denial);

@@ -26,6 +26,9 @@ public:
     void unsubscribe(const UnsubscribePacket& packet);
     /// Takes the answer to Host::check_group().
     void on_group(bool is_abandoned);
+    /// Answers an UNSUBSCRIBE that only waits for the end of its groups, and returns false if there
+    /// is none. The connection must end soon afterwards, and ends no more groups.
+    bool stop_ending_groups();
 
     /// Binds all subscriptions again, because their exchange is new.
     void rebind();
@@ -66,6 +69,7 @@ private:
         std::size_t unconfirmed_writes = 0;
         /// A persistent session has left these shared subscriptions, which may end now.
         std::vector<Bytes> left_groups = {};
+        bool is_ending_groups = false;
         /// Filters are bound ahead in batches, so a denial ends the connection only when the
         /// filters after it are unbound again.
         bool is_batched = false;
@@ -125,6 +129,7 @@ private:
     Outbox& outbox_;
     std::unique_ptr<Opening> opening_;
     std::unique_ptr<Change> change_;
+    bool ends_groups_ = true;
     std::uint32_t expiry_s_ = 0;
     std::uint32_t declared_expiry_s_ = 0;
 };

@@ -1,4 +1,4 @@
-// Tests MQTT publishes that meet the deletion of a queue as empty.
+// Tests MQTT publishes that meet the conditional deletion of a queue.
 #include "broker/core/api/tables.h"
 #include "broker/core/topology/topology.h"
 #include "tests/broker/core/support/sim_cluster.h"
@@ -9,7 +9,23 @@
 namespace lvt::broker::mqtt {
 namespace {
 
-using namespace std::chrono_literals;
+using namespace std::literals;
+
+/// A persistent member of a group leaves it, publishes and disconnects, without awaiting a reply.
+class LeavingMember final : public SimDevice {
+public:
+    LeavingMember() : SimDevice("member", false) {}
+
+    void leave() {
+        send("\xA2\x0E\0\2\0\x0A$share/g/t"sv);
+        send("\x30\x08\0\3outbye"sv);
+        send("\xE0\0"sv);
+    }
+
+private:
+    std::pair<std::uint8_t, Bytes> will() const override { return {4, Bytes("\0\3out\0\4will"sv)}; }
+    void on_connected() override { send("\x82\x0F\0\1\0\x0A$share/g/t\1"sv); }
+};
 
 /// Node 0 leads the queues, and the parameter is the publisher's node.
 class MqttDeletionTest : public testing::TestWithParam<std::size_t> {
@@ -100,6 +116,26 @@ TEST_P(MqttDeletionTest, APublishFailsIfItsOtherQueueIsFull) {
     subscribe_and_leave("empty");
     publish_during_deletion(sender, "mqtt-subscription-emptyqos1");
     EXPECT_EQ(sender.completed, 1);
+}
+
+TEST_P(MqttDeletionTest, ATakeoverLetsASessionFinishTheInputBehindTheDeletionOfItsGroup) {
+    subscribe_and_leave("first");
+    SimClient& observer = cluster_.client(0);
+    observer.declare_queue(1, "out");
+    observer.call<amqp::QueueBindOk>(1, amqp::QueueBind{0, "out", "amq.topic", "out", false, {}});
+    observer.consume(1, "out", true);
+    LeavingMember member;
+    run(member);
+    cluster_.hold_metadata(0, true);
+    member.leave();
+    run(member);
+    ASSERT_TRUE(observer.take_bodies().empty());
+    SimReceiver successor("member", false, "topic");
+    run(successor, GetParam());
+    cluster_.hold_metadata(0, false);
+    for (int round = 0; round < 4; ++round) run(successor, GetParam());
+    EXPECT_TRUE(successor.is_subscribed);
+    EXPECT_EQ(observer.take_bodies(), std::vector<Bytes>{"bye"});
 }
 
 }  // namespace
