@@ -14,7 +14,10 @@ Result<void> CoreState::finish_recovery(Lsn last, Time now) {
     core_.clock.set(now);
     core_.commits.set_last(last);
     definitions_.apply_changed_policies();
-    core_.topology.for_each_queue([this](Queue& queue) { queue_limits_.restore(queue); });
+    core_.topology.for_each_queue([this](Queue& queue) {
+        queue_limits_.restore(queue);
+        queue.served_since = core_.commits.ticket().value();
+    });
     if (!core_.clustered() && core_.topology.applied().index > 0) {
         return Error{
             ErrorKind::invalid,

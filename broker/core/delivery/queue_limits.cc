@@ -424,8 +424,8 @@ std::vector<storage::QueueUid> QueueLimits::run_timers() {
             unused.push_back(queue->uid);
             retry_soon(*queue);
         }
-        if (holds_leases(*queue)) queue->last_used = core_.elapsed();
         const auto& expires = queue->entry.settings.expires_ms;
+        if (expires && holds_leases(*queue)) queue->last_used = core_.elapsed();
         if (expires && queue->consumers.empty()) {
             const Milliseconds end = end_of_use(*queue, Milliseconds(*expires), core_.elapsed());
             const bool is_due = end <= core_.elapsed();

@@ -34,11 +34,11 @@ RemoteWaitPtr part_of(const RemoteWaitPtr& transaction) {
     return wait;
 }
 
-/// Returns true if this node has led the queue of a delayed SQS message since its creation. All its
-/// delayed messages have then passed through this node.
+/// Returns true if this process has led the queue of a delayed SQS message since its creation. All
+/// its delayed messages have then passed through this process.
 bool has_always_led(VirtualHost& vhost, const Message& message) {
     const QueueEntry* const queue = vhost.find_queue(message.routing_key());
-    return queue && queue->replicated && queue->here && queue->here->served_since == 0;
+    return queue && queue->here && queue->here->served_since == 0;
 }
 
 /// Makes the publish fail if so many of its parts pass the message over.
@@ -237,7 +237,7 @@ void RemotePublishes::add_elsewhere(
         delaying->forwarded_delays.add(
             due_at_ms(*parts.message),
             core_.wall_ms(),
-            core_.topology.placement_epoch(),
+            core_.topology.leader_changes(),
             delaying->messages_delayed() == 0 ||
                 has_always_led(*channel.session->vhost, *parts.message));
     // An import or a redrive has one queue, so its publish is the next one to this node.

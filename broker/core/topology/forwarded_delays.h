@@ -1,6 +1,6 @@
 // ForwardedDelays: the messages that this node has sent to an exchange's delay queue elsewhere. A
 // follower's count of that queue lags, so it can miss a message that is due, or include one that has
-// arrived. Times are those of the MessageClock, and `placement` is Topology::placement_epoch().
+// arrived. Times are those of the MessageClock, and `leaders` is Topology::leader_changes().
 #pragma once
 
 #include <algorithm>
@@ -12,10 +12,10 @@ namespace lvt::broker {
 class ForwardedDelays {
 public:
     /// `is_first` says that no other message is known to wait.
-    void add(std::uint64_t due_ms, std::uint64_t now_ms, std::uint64_t placement, bool is_first) {
+    void add(std::uint64_t due_ms, std::uint64_t now_ms, std::uint64_t leaders, bool is_first) {
         if (!is_recent(now_ms)) {
             count_ = 0;
-            complete_in_ = is_first ? std::optional(placement) : std::nullopt;
+            complete_in_ = is_first ? std::optional(leaders) : std::nullopt;
         }
         ++count_;
         last_due_ms_ = std::max(last_due_ms_, due_ms);
@@ -28,8 +28,8 @@ public:
         return now_ms < last_due_ms_ || (count_ > 0 && is_recent(now_ms));
     }
     /// Returns true if the delay queue can have no other messages than these.
-    bool is_complete(std::uint64_t now_ms, std::uint64_t placement) const {
-        return complete_in_ == placement && is_recent(now_ms);
+    bool is_complete(std::uint64_t now_ms, std::uint64_t leaders) const {
+        return complete_in_ == leaders && is_recent(now_ms);
     }
 
 private:
@@ -42,7 +42,7 @@ private:
 
     std::uint64_t last_due_ms_ = 0;
     std::uint64_t count_ = 0;
-    /// Under another placement, another node may have sent messages.
+    /// After a change of leader, another node may have sent messages.
     std::optional<std::uint64_t> complete_in_;
 };
 

@@ -193,7 +193,9 @@ TEST_P(HiddenMessagesTest, IfEmptyCountsADueMessageThatIsOnItsWay) {
 TEST_P(HiddenMessagesTest, IfEmptyIgnoresADelayedMessageThatHasArrived) {
     delay_sends_at_node(1);
     send("a");
-    cluster_.advance(4900ms);
+    cluster_.advance(4800ms);
+    // Another queue, which is not replicated, does not matter.
+    change(broker::PutQueue{"/", "other", {}, true, false, false, {}, cluster::NodeId(1)});
     // Node 0's replica of the delay queue keeps the message.
     nodes_.mute(1, 0);
     cluster_.advance(150ms);
