@@ -233,12 +233,10 @@ Queue* Administration::queue_here(AdminId id, ByteView vhost, ByteView name) {
 }
 
 void Administration::administer(AdminId id, PurgeQueue& request) {
-    purge({id, std::move(request), core_.now.monotonic + kLeaderTimeout});
+    purge(id, request, core_.now.monotonic + kLeaderTimeout);
 }
 
-void Administration::purge(Purge purge) {
-    const AdminId id = purge.id;
-    const PurgeQueue& request = purge.request;
+void Administration::purge(AdminId id, const PurgeQueue& request, Milliseconds deadline) {
     Queue* const queue = queue_here(id, request.vhost, request.queue);
     if (!queue) return;
     if (queue->stream)
@@ -247,40 +245,46 @@ void Administration::purge(Purge purge) {
     if (const auto purgeable = check_purgeable(*queue); purgeable.has_error())
         return answer(id, {AdminOutcome::invalid, purgeable.error().text, 0});
     // A purge that ran after its operator has given up would take newer messages.
-    if (purge.deadline <= core_.now.monotonic)
+    if (deadline <= core_.now.monotonic)
         return answer(id, {AdminOutcome::invalid, "the queue is still being loaded", 0});
     if (must_delay_purge(*queue, core_.now.monotonic))
-        return delayed_purges_.push_back(std::move(purge));
+        return delayed_.push_back([=, this] { purge(id, request, deadline); });
     const bool persistent = queue->persistent;
     AdminReply reply{AdminOutcome::done, {}, dispatcher_.purge(*queue)};
     if (persistent) return answer_when_durable(id, std::move(reply));
     answer(id, std::move(reply));
 }
 
-void Administration::resume_purges() {
-    for (Purge& delayed : std::exchange(delayed_purges_, {})) purge(std::move(delayed));
+void Administration::resume_delayed() {
+    for (const auto& repeat : std::exchange(delayed_, {})) repeat();
 }
 
 void Administration::administer(AdminId id, RemoveQueue& request) {
+    remove(id, request, core_.now.monotonic + kLeaderTimeout);
+}
+
+void Administration::remove(AdminId id, const RemoveQueue& request, Milliseconds deadline) {
     QueueEntry* const entry = queue_to_operate(request.vhost, request.queue);
     if (!entry) return answer(id, {AdminOutcome::not_found, request.queue, 0});
     const Queue* const queue = entry->here.get();
-    if (!queue && (request.if_empty || request.if_unused)) return answer(id, elsewhere(*entry));
+    const bool is_conditional = request.if_empty || request.if_unused;
+    if (!queue && is_conditional) return answer(id, elsewhere(*entry));
     const std::uint64_t ready = queue ? listed_ready(*queue) : 0;
     if (request.if_empty && (ready > 0 || has_hidden_messages(core_, *queue)))
         return answer(id, {AdminOutcome::not_empty, request.queue, 0});
     if (request.if_unused && !queue->consumers.empty())
         return answer(id, {AdminOutcome::in_use, request.queue, 0});
-    if ((request.if_empty || request.if_unused) && !changes_.can_judge(*entry))
+    if (is_conditional && changes_.must_wait_to_judge(*queue, request.if_unused)) {
+        if (deadline <= core_.now.monotonic)
+            return answer(id, {AdminOutcome::unavailable, "the queue's leader is changing", 0});
+        return delayed_.push_back([=, this] { remove(id, request, deadline); });
+    }
+    if (is_conditional && !changes_.can_judge(*entry))
         return answer(id, {AdminOutcome::unavailable, "the cluster has no majority", 0});
-    if (request.if_unused &&
-        (awaits_claims(*queue, core_.now.monotonic) || awaits_late_consumers(*queue)))
-        return answer(id, {AdminOutcome::unavailable, "the queue's leader has changed", 0});
     AdminReply reply{AdminOutcome::done, {}, ready};
     if (core_.clustered()) {
         if (request.if_empty) entry->here->stays_empty = true;
-        const ChangeDefinitions change =
-            changes_.begin_deletion(*entry, request.if_empty || request.if_unused);
+        const ChangeDefinitions change = changes_.begin_deletion(*entry, is_conditional);
         (void)changes_.propose(change, Proposal::AnswerAdmin{id, std::move(reply)});
         return;
     }

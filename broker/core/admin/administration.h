@@ -6,6 +6,7 @@
 #include "broker/core/definitions/import_check.h"
 
 #include <deque>
+#include <functional>
 #include <memory>
 
 namespace lvt::broker {
@@ -44,17 +45,14 @@ public:
     bool is_importing() const { return !imports_.empty(); }
     /// Continues the imports for as long as the turn's share of client work allows.
     void resume();
-    /// Repeats the purges that had to wait for their queues.
-    void resume_purges();
+    /// Repeats the purges and deletions that had to wait for their queues.
+    void resume_delayed();
 
 private:
-    struct Purge {
-        AdminId id;
-        PurgeQueue request;
-        Milliseconds deadline{0};
-    };
+    // These wait for the queue until `deadline` if necessary.
+    void purge(AdminId id, const PurgeQueue& request, Milliseconds deadline);
+    void remove(AdminId id, const RemoveQueue& request, Milliseconds deadline);
 
-    void purge(Purge purge);
     /// Returns true if the import has more to do.
     bool step(Import& import);
     void place_queue(MetadataCommand& command);
@@ -69,7 +67,7 @@ private:
     ClusterChanges& changes_;
     /// Only the first import is in progress.
     std::deque<std::unique_ptr<Import>> imports_;
-    std::vector<Purge> delayed_purges_;
+    std::vector<std::function<void()>> delayed_;
 };
 
 }  // namespace lvt::broker

@@ -4,6 +4,7 @@
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/cluster_state.h"
 #include "broker/core/definitions/deletion_fence.h"
+#include "broker/core/delivery/queue_limits.h"
 #include "broker/core/replication/queue_migration.h"
 #include "broker/core/replication/shard_placement.h"
 #include "broker/core/topology/replicate_parameter.h"
@@ -17,6 +18,14 @@ namespace {
 
 /// This limits the wait for a node that hangs or is cut off. A healthy one needs about 1 ms.
 constexpr Milliseconds kOthersTimeout{1000};
+
+/// Returns true if another node may lead the queue by now, which this node believes it leads.
+bool may_be_replaced(const CoreContext& core, const QueueEntry& queue) {
+    const ShardPlace* const shard = queue.shard;
+    if (!shard || shard->leader_lease_until > core.now.monotonic) return false;
+    return !shard->is_leader_confirmed(core.now.monotonic) ||
+           has_foreign_fence(core.topology, queue);
+}
 
 /// Records the queues that the request deletes with their messages, if this node leads them or may
 /// lead their shard later.
@@ -300,11 +309,12 @@ void ClusterChanges::propose_for(
 }
 
 bool ClusterChanges::can_judge(const QueueEntry& entry) const {
-    if (!peers_.reaches_majority()) return false;
-    const ShardPlace* const shard = entry.shard;
-    if (!shard || shard->leader_lease_until > core_.now.monotonic) return true;
-    return shard->is_leader_confirmed(core_.now.monotonic) &&
-           !has_foreign_fence(core_.topology, entry);
+    return peers_.reaches_majority() && !may_be_replaced(core_, entry);
+}
+
+bool ClusterChanges::must_wait_to_judge(const Queue& queue, bool if_unused) const {
+    if (may_be_replaced(core_, queue.entry)) return true;
+    return if_unused && (awaits_claims(queue, core_.now.monotonic) || awaits_late_consumers(queue));
 }
 
 ChangeDefinitions ClusterChanges::begin_deletion(QueueEntry& entry, bool is_conditional) const {

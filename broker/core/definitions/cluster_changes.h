@@ -52,6 +52,8 @@ public:
     /// Returns false if the queue must not be deleted for being unused or empty now. Another leader
     /// may know better, or the deletion would apply only after an outage, to all later messages.
     bool can_judge(const QueueEntry& entry) const;
+    /// Returns true if a conditional deletion must wait, as it must in each change of leader.
+    bool must_wait_to_judge(const Queue& queue, bool if_unused) const;
     /// Makes the connection's close wait for all that this node has proposed so far.
     void await_proposals(SessionState& session);
     /// Returns true, and parks the close, while the connection has unanswered proposals.

@@ -14,9 +14,6 @@ namespace lvt::broker {
 /// Returns the change that a new leader proposes. Requires FeatureLevel::v0_5.
 ChangeDefinitions takeover_fence(cluster::NodeId shard, cluster::NodeId leader, cluster::Term term);
 
-/// Returns true if a conditional deletion of the queue gets a fence.
-bool is_fenced(const Topology& topology, const QueueEntry& queue);
-
 /// Returns true if the last takeover of the queue's shard is that of another node than its leader.
 /// A leader without a lease may then be replaced, and its deletion would pass the successor's fence.
 bool has_foreign_fence(const Topology& topology, const QueueEntry& queue);
@@ -31,8 +28,8 @@ bool is_marked_if_empty(const ChangeDefinitions& request);
 /// Returns the queue of a fenced deletion, and 0 for any other request.
 storage::QueueUid fenced_queue(const ChangeDefinitions& request);
 
-/// Removes the fence and the mark from a deletion. Returns false if the deletion is outdated and the queue still
-/// exists. Any other request passes unchanged.
+/// Removes the fence and the mark from a deletion. Returns false if the deletion is outdated and the
+/// queue still exists. Any other request passes unchanged.
 bool pass_fence(const Topology& topology, ChangeDefinitions& request);
 
 }  // namespace lvt::broker

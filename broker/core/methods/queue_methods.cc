@@ -8,7 +8,6 @@
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/default_queue_type.h"
 #include "broker/core/definitions/definitions.h"
-#include "broker/core/definitions/deletion_fence.h"
 #include "broker/core/definitions/new_features.h"
 #include "broker/core/definitions/session_expiry.h"
 #include "broker/core/delivery/dispatcher.h"
@@ -80,14 +79,8 @@ bool wait_for_consumers(
     return true;
 }
 
-/// Returns true if the deletion's condition cannot be judged yet, as in each change of leader.
-bool must_wait_to_judge(const Queue& queue, const amqp::QueueDelete& method, Milliseconds now) {
-    const ShardPlace* const shard = queue.entry.shard;
-    if (!shard) return false;
-    return !shard->is_leader_confirmed(now) || (method.if_unused && awaits_late_consumers(queue));
-}
-
-/// A connection that ends cannot wait. Its later methods still run, but its close fails.
+/// If a close does not wait for the method (LeaderWait::wait_with_close), the later methods still
+/// run, but the close fails.
 template <class M>
 Done wait_or_skip(
     Sessions& sessions, ChannelState& channel, Queue& queue, const M& method, const char* doubt) {
@@ -406,12 +399,8 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
     if (method.if_unused && !queue.stream && !queue.consumers.empty()) return refuse("in use");
     if (method.if_empty && (ready > 0 || has_hidden_messages(core_, queue)))
         return refuse("not empty");
-    // A connection that ends cannot wait. If no message is at stake, the fence is protection enough.
-    const bool is_hurried = sessions_.is_draining() && ready == 0 &&
-                            is_fenced(core_.topology, *entry) &&
-                            !has_foreign_fence(core_.topology, *entry);
-    if ((method.if_empty || method.if_unused) && !is_hurried) {
-        if (must_wait_to_judge(queue, method, core_.now.monotonic))
+    if (method.if_empty || method.if_unused) {
+        if (changes_.must_wait_to_judge(queue, method.if_unused))
             return wait_or_skip(
                 sessions_, channel, *entry->here, method, "a queue was not deleted");
         if (!changes_.can_judge(*entry)) return no_majority_error();

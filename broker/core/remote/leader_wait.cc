@@ -14,6 +14,27 @@ namespace {
 /// The interval between two checks of the waiting channels.
 constexpr Milliseconds kLeaderCheckInterval{250};
 constexpr Milliseconds kDeletionRetry{50};
+/// A close waits this long for a deletion or purge. That covers an election and the wait for
+/// consumers, and ends before the method would fail its channel with the commands behind it.
+constexpr Milliseconds kRemovalTimeout = kLeaderTimeout / 2;
+
+/// Returns true if the channel waits for a queue or its leader, and has yet to delete or purge a
+/// queue. With `any`, that includes a method whose reply the client awaits.
+bool has_removal(const ChannelState& channel, bool any) {
+    const auto is_removal = [any](const LaneCommand& command) {
+        const auto* const perform = std::get_if<Perform>(&command);
+        if (!perform) return false;
+        if (const auto* const purge = std::get_if<amqp::QueuePurge>(perform->method.get()))
+            return any || purge->no_wait;
+        const auto* const deletion = std::get_if<amqp::QueueDelete>(perform->method.get());
+        return deletion && (any || deletion->no_wait);
+    };
+    const RemoteChannel* const remote = channel.remote.get();
+    const bool asks = remote && remote->asked;
+    if (asks && remote->again && is_removal(*remote->again)) return true;
+    return (asks || channel.parked == ParkReason::queue || channel.parked == ParkReason::leader) &&
+           std::ranges::any_of(channel.deferred, is_removal);
+}
 
 }  // namespace
 
@@ -58,7 +79,36 @@ bool LeaderWait::wait_with_commit(ChannelState& channel) {
     return true;
 }
 
+bool LeaderWait::has_pending_removal(const SessionState& session) const {
+    if (core_.stopping || session.closing || !peers_.reaches_majority()) return false;
+    // A forwarded method never has no_wait, and a node of version 0.4.0 forwards the close at once.
+    const bool any = !can_repeat_declaration(session) &&
+                     peers_.reachable(forwarded_sessions_.origin_of(session));
+    return std::ranges::any_of(
+        session.channels, [any](const auto& one) { return has_removal(*one.second, any); });
+}
+
+std::optional<Milliseconds> LeaderWait::next_close_deadline() const {
+    const std::optional<Milliseconds> since = sessions_.oldest_close(ParkReason::queue);
+    return since ? std::optional(*since + kRemovalTimeout) : std::nullopt;
+}
+
+void LeaderWait::resume_closes() {
+    if (!next_close_deadline()) return;
+    sessions_.resume_closes(ParkReason::queue, [this](const ParkedClose& close) {
+        const SessionState* const session = sessions_.find(close.lane, close.command.session);
+        return !session || !has_pending_removal(*session);
+    });
+    sessions_.at_once([this] {
+        sessions_.resume_closes(ParkReason::queue, [this](const ParkedClose& close) {
+            return close.since + kRemovalTimeout <= core_.now.monotonic;
+        });
+    });
+}
+
 bool LeaderWait::wait_with_close(SessionState& session, CloseSession& command) {
+    if (!sessions_.is_draining() && has_pending_removal(session))
+        return sessions_.park_close(session, std::move(command), ParkReason::queue), true;
     const auto publishes = [](const auto& one) {
         return one.second->server_awaited_until &&
                std::ranges::any_of(one.second->deferred, [](const LaneCommand& next) {

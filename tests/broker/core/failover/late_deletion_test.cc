@@ -295,6 +295,20 @@ TEST_P(LateDeletionTest, APublishCountsAsEarlierThanADeletionWithoutACondition) 
     client.expect<amqp::BasicAck>();
 }
 
+TEST_P(LateDeletionTest, APublishThatRacesWithTheDeletionOfItsVirtualHostGetsNoNack) {
+    nodes.hold_metadata(1, true);
+    nodes.stall(1, 0);
+    publish_mandatory(client, "", "q");
+    pass(10);
+    nodes.node(0).begin(ChangeDefinitions{{DeleteVhost{"/"}}, {}});
+    pass(100);
+    nodes.unstall_all();
+    pass(100);
+    nodes.hold_metadata(1, false);
+    pass(100);
+    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
+}
+
 TEST_P(LateDeletionTest, AQueueThatIsBeingDeletedAsEmptyFailsOnlyWhatNeedsIt) {
     home.declare_queue(1, "work");
     client.declare_queue(1, "other");
@@ -397,20 +411,6 @@ TEST_P(LateDeletionTest, AQueueServesItsConsumersUntilItsDeletionIsApplied) {
     pass(100);
     client.expect<amqp::BasicAck>();
     EXPECT_EQ(worker.take_bodies(), numbers(0, 1));
-}
-
-TEST_P(LateDeletionTest, AConnectionThatClosesDeletesAnEmptyQueueWithoutALease) {
-    home.declare_queue(1, "work");
-    client.declare_queue(1, "results");
-    mute_leader();
-    pass(300);
-    home.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true, .no_wait = true});
-    home.publish(1, "", "results", "done");
-    home.send(0, amqp::ConnectionClose{});
-    pass(50);
-    home.expect<amqp::ConnectionCloseOk>();
-    EXPECT_FALSE(exists());
-    EXPECT_EQ(rest("results").size(), 1U);
 }
 
 TEST_P(LateDeletionTest, IfUnusedDoesNotWaitForALeaderThatHangs) {

@@ -44,7 +44,7 @@ TEST_P(WaitingCloseTest, AWaitingCloseStopsAutomaticAcksAtAnotherNode) {
     EXPECT_EQ(rest(), numbers(3, 2));
 }
 
-TEST_P(WaitingCloseTest, APurgeThatCannotWaitForANewLeadersClaimsRemovesNothing) {
+TEST_P(WaitingCloseTest, APurgeBeforeACloseWaitsForANewLeadersClaims) {
     SimClient& holder = nodes.client(2);
     holder.consume(1, "q");
     pass(100);
@@ -56,8 +56,10 @@ TEST_P(WaitingCloseTest, APurgeThatCannotWaitForANewLeadersClaimsRemovesNothing)
     client.send(0, amqp::ConnectionClose{});
     pass(10);
     nodes.unstall_all();
-    holder.drop();
     pass(1000);
+    client.expect<amqp::ConnectionCloseOk>();
+    holder.drop();
+    pass(100);
     EXPECT_EQ(rest(), numbers(0, 3));
 }
 

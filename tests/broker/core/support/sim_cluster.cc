@@ -134,6 +134,7 @@ SimClient& SimCluster::client(std::size_t index) {
 void SimCluster::advance(Milliseconds by) {
     if (options_.exact_timers) run();
     for (Milliseconds passed{0}; passed < by; passed += kTick) {
+        elapsed_ += kTick;
         for (Node& node : nodes_) {
             const bool is_slow = options_.drift && &node == &nodes_.front();
             node.broker->clock().advance(is_slow ? kTick * 9 / 10 : kTick);
@@ -270,7 +271,8 @@ void SimCluster::collect(std::size_t index) {
     for (GroupMessage& message : std::exchange(from.broker->group_messages_, {})) {
         const std::size_t to = index_of(message.to);
         if (from.sides.contains(to) && !muted_.contains({index, to}))
-            packets_.push_back({index, to, std::move(message.bytes).join()});
+            packets_.push_back(
+                {index, to, std::move(message.bytes).join(), elapsed_ + group_delay_});
     }
     if (from.metadata_held) return;
     for (ProposalRequest& one : std::exchange(from.broker->proposals_, {})) {
@@ -282,7 +284,7 @@ void SimCluster::collect(std::size_t index) {
 bool SimCluster::step() {
     for (std::size_t i = 0; i < nodes_.size(); ++i) collect(i);
     std::vector<std::function<bool()>> possible;
-    if (!packets_.empty()) {
+    if (!packets_.empty() && packets_.front().due <= elapsed_) {
         possible.push_back([this] {
             const Packet packet = std::move(packets_.front());
             packets_.pop_front();

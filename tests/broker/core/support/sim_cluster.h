@@ -72,6 +72,8 @@ public:
     /// Messages of shards' groups are lost in this direction alone.
     void mute(std::size_t from, std::size_t to) { muted_.emplace(from, to); }
     void unmute_all() { muted_.clear(); }
+    /// From now on, the messages of all shards' groups need this long to arrive.
+    void delay_groups(Milliseconds by) { group_delay_ = by; }
     /// What the stream carries in this direction waits on its way.
     void stall(std::size_t from, std::size_t to) { stalled_.emplace(from, to); }
     void unstall_all() { stalled_.clear(); }
@@ -140,8 +142,11 @@ private:
         std::size_t from = 0;
         std::size_t to = 0;
         Bytes bytes;
+        Milliseconds due{0};
     };
     std::deque<Packet> packets_;
+    Milliseconds group_delay_{0};
+    Milliseconds elapsed_{0};
     std::set<std::pair<std::size_t, std::size_t>> muted_;
     std::set<std::pair<std::size_t, std::size_t>> stalled_;
     std::uint64_t last_stream_ = 0;

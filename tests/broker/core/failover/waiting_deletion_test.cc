@@ -1,0 +1,127 @@
+// Tests deletions and purges that wait until the leader of their queue is sure of its state.
+#include "broker/core/definitions/deletion_fence.h"
+#include "tests/broker/core/failover/failover_fixture.h"
+
+namespace lvt::broker {
+namespace {
+
+/// Node 0 leads the empty queue "work", and node 2 leads "results".
+class WaitingDeletionTest : public FailoverTest {
+protected:
+    WaitingDeletionTest() {
+        nodes.node(0).begin(ChangeDefinitions{{RaiseFeatureLevel{kFeatureLevel}}, {}});
+        pass(100);
+        home.declare_queue(1, "work");
+        nodes.client(2).declare_queue(1, "results");
+    }
+    /// Node 1 serves the queues after `wait` milliseconds, and gets its lease later.
+    void begin_handover(std::int64_t wait) {
+        nodes.node(0).begin(HandOverShard{entry(0, "work").home, cluster::NodeId(2)});
+        pass(wait);
+    }
+    /// A majority still replies to each leader, but too late for a lease.
+    void slow_down_links() {
+        nodes.delay_groups(Milliseconds{150});
+        pass(2000);
+        const Milliseconds now = nodes.node(0).clock().now().monotonic;
+        ASSERT_TRUE(entry(0, "work").here && entry(0, "work").shard->is_leader_confirmed(now));
+        ASSERT_LE(entry(0, "work").shard->leader_lease_until, now);
+    }
+    static void delete_publish_and_close(SimClient& program) {
+        program.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true, .no_wait = true});
+        program.publish(1, "", "results", "done");
+        program.send(0, amqp::ConnectionClose{});
+    }
+    void expect_deletion_before_close(SimClient& program) {
+        delete_publish_and_close(program);
+        pass(2000);
+        program.expect<amqp::ConnectionCloseOk>();
+        EXPECT_FALSE(exists());
+        expect_result();
+    }
+    void expect_result() {
+        nodes.delay_groups(Milliseconds{0});
+        pass(1000);
+        EXPECT_EQ(rest("results").size(), 1U);
+    }
+    bool exists() {
+        return nodes.node(2).core().topology().find_vhost("/")->find_queue("work") != nullptr;
+    }
+};
+
+INSTANTIATE_TEST_SUITE_P(Modes, WaitingDeletionTest, remote_modes(), name_of_mode);
+
+TEST_P(WaitingDeletionTest, ACloseAtTheNewLeaderWaitsForItsLease) {
+    begin_handover(50);
+    expect_deletion_before_close(client);
+}
+
+TEST_P(WaitingDeletionTest, ACloseAtAFollowerWaitsForTheNewLeadersLease) {
+    begin_handover(50);
+    expect_deletion_before_close(home);
+}
+
+TEST_P(WaitingDeletionTest, ACloseWaitsForADeletionBehindAnotherForwardedMethod) {
+    begin_handover(50);
+    home.send(1, amqp::QueueDeclare{.queue = "work", .passive = true, .no_wait = true});
+    expect_deletion_before_close(home);
+}
+
+TEST_P(WaitingDeletionTest, ACloseWaitsForAnElection) {
+    nodes.crash(0);
+    expect_deletion_before_close(client);
+}
+
+TEST_P(WaitingDeletionTest, ACloseAtAReplacedLeaderWaitsForTheNextOne) {
+    mute_leader();
+    pass(300);
+    expect_deletion_before_close(home);
+}
+
+TEST_P(WaitingDeletionTest, ACloseWaitsForAPurge) {
+    nodes.crash(0);
+    client.send(1, amqp::QueuePurge{.queue = "q", .no_wait = true});
+    client.send(0, amqp::ConnectionClose{});
+    pass(2000);
+    client.expect<amqp::ConnectionCloseOk>();
+    EXPECT_TRUE(rest().empty());
+}
+
+TEST_P(WaitingDeletionTest, APurgeWhoseClientHasGivenUpTakesNoLaterMessages) {
+    nodes.crash(0);
+    client.send(1, amqp::QueuePurge{.queue = "q"});
+    pass(10);
+    client.drop();
+    pass(2000);
+    EXPECT_EQ(rest(), numbers(0, 3));
+}
+
+TEST_P(WaitingDeletionTest, AnOperatorsDeletionWaitsForTheNewLeadersLease) {
+    begin_handover(50);
+    EXPECT_TRUE(entry(1, "work").here);
+    nodes.node(1).begin(RemoveQueue{"/", "work", true, true});
+    pass(50);
+    EXPECT_TRUE(exists());
+    pass(1000);
+    EXPECT_FALSE(exists());
+}
+
+TEST_P(WaitingDeletionTest, ALeaderWithSlowLinksDeletesWithoutALease) {
+    slow_down_links();
+    expect_deletion_before_close(home);
+}
+
+TEST_P(WaitingDeletionTest, ALeaderWithoutALeaseDeletesNothingAfterAnotherNodesTakeover) {
+    slow_down_links();
+    nodes.node(1).begin(
+        takeover_fence(entry(0, "work").home, cluster::NodeId(2), cluster::Term{9}));
+    pass(100);
+    delete_publish_and_close(home);
+    pass(6000);
+    EXPECT_EQ(home.expect<amqp::ConnectionClose>().reply_code, 320);
+    EXPECT_TRUE(exists());
+    expect_result();
+}
+
+}  // namespace
+}  // namespace lvt::broker
