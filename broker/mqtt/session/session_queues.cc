@@ -1,6 +1,7 @@
 // These parts of SessionQueues handle SUBSCRIBE and UNSUBSCRIBE.
 #include "broker/mqtt/session/session_queues.h"
 
+#include "broker/core/api/tables.h"
 #include "broker/mqtt/codec.h"
 #include "broker/mqtt/mapping/names.h"
 
