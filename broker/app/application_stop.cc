@@ -106,6 +106,9 @@ void Application::stop_gracefully() {
         node_.clients.close_listeners();
     });
     node_.thread->begin_stop([this] {
+        // The next leaders of this node's shards cannot open them during an election. An earlier
+        // handover would delay the deletion of this node's exclusive queues.
+        if (node_.member) node_.member->server().resign();
         {
             const std::lock_guard lock(mutex_);
             stopped_ = true;

@@ -293,11 +293,7 @@ void ClusterServer::Node::begin() {
 }
 
 void ClusterServer::Node::begin_stop() {
-    if (!stop_began_) {
-        stop_began_ = clock_.now().monotonic;
-        // The next leaders of this node's shards cannot open them during an election.
-        loop_.post([this] { resign(); });
-    }
+    if (!stop_began_) stop_began_ = clock_.now().monotonic;
     if (discovery_) discovery_->begin_stop();
 }
 

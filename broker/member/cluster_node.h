@@ -72,7 +72,6 @@ public:
     void set_facts(const std::string& facts, bool at_once);
     void require_level(FeatureLevel level) { versions_.require(level); }  // any thread
     void hand_leadership_to(cluster::NodeId heir);
-    /// Transfers the leadership of the metadata group to any voter, if this node has it.
     void resign();
     void set_isolated(bool isolated);  // any thread
 

@@ -92,6 +92,9 @@ void ClusterServer::require_level(FeatureLevel level) { node_->require_level(lev
 void ClusterServer::hand_over(cluster::NodeId heir) {
     node_->post([node = node_.get(), heir] { node->hand_leadership_to(heir); });
 }
+void ClusterServer::resign() {
+    node_->post([node = node_.get()] { node->resign(); });
+}
 void ClusterServer::set_isolated(bool isolated) { node_->set_isolated(isolated); }
 
 }  // namespace lvt::broker

@@ -211,6 +211,8 @@ public:
     void require_level(FeatureLevel level);
     /// Asks `heir` to lead the metadata group, if this node leads it and `heir` is a voter.
     void hand_over(cluster::NodeId heir);
+    /// Asks any other voter to lead the metadata group, if this node leads it.
+    void resign();
     /// See PeerTransport::set_isolated().
     void set_isolated(bool isolated);
 
