@@ -299,6 +299,7 @@ void Connection::close_by_broker(const AmqpError& error) {
 void Connection::close_by_client() {
     state_ = State::closing_by_client;
     closes_ = 1;
+    session_.stats->awaits_close_ok = true;
     session_.deadline.reset();
     if (session_.core.is_active()) return close_in_core();
     // Still in the handshake.
@@ -328,6 +329,7 @@ void Connection::linger() {
 }
 
 void Connection::end() {
+    session_.stats->awaits_close_ok = false;
     close_in_core();
     session_.core.pending().drop_all();
     channels_.clear();

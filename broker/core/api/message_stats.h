@@ -69,6 +69,8 @@ struct ConnectionStats {
     std::atomic<std::uint64_t> send_cnt{0};
     /// Octets that wait for the socket.
     std::atomic<std::uint64_t> send_pend{0};
+    /// The client has sent connection.close, and its socket is still open for the reply.
+    std::atomic<bool> awaits_close_ok{false};
 
     /// Only one thread writes, so this needs no locked instruction.
     static void add(std::atomic<std::uint64_t>& counter, std::uint64_t amount) {

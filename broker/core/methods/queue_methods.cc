@@ -8,6 +8,7 @@
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/default_queue_type.h"
 #include "broker/core/definitions/definitions.h"
+#include "broker/core/definitions/deletion_fence.h"
 #include "broker/core/definitions/new_features.h"
 #include "broker/core/definitions/session_expiry.h"
 #include "broker/core/delivery/dispatcher.h"
@@ -399,7 +400,11 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
     if (method.if_unused && !queue.stream && !queue.consumers.empty()) return refuse("in use");
     if (method.if_empty && (ready > 0 || has_hidden_messages(core_, queue)))
         return refuse("not empty");
-    if (method.if_empty || method.if_unused) {
+    // A client that has gone cannot wait. If no message is at stake, the fence is protection enough.
+    const bool is_hurried = sessions_.is_draining() && ready == 0 &&
+                            is_fenced(core_.topology, *entry) &&
+                            !has_foreign_fence(core_.topology, *entry);
+    if ((method.if_empty || method.if_unused) && !is_hurried) {
         if (changes_.must_wait_to_judge(queue, method.if_unused))
             return wait_or_skip(
                 sessions_, channel, *entry->here, method, "a queue was not deleted");

@@ -19,15 +19,15 @@ constexpr Milliseconds kDeletionRetry{50};
 constexpr Milliseconds kRemovalTimeout = kLeaderTimeout / 2;
 
 /// Returns true if the channel waits for a queue or its leader, and has yet to delete or purge a
-/// queue. With `any`, that includes a method whose reply the client awaits.
-bool has_removal(const ChannelState& channel, bool any) {
-    const auto is_removal = [any](const LaneCommand& command) {
+/// queue with no-wait.
+bool has_removal(const ChannelState& channel) {
+    const auto is_removal = [](const LaneCommand& command) {
         const auto* const perform = std::get_if<Perform>(&command);
         if (!perform) return false;
         if (const auto* const purge = std::get_if<amqp::QueuePurge>(perform->method.get()))
-            return any || purge->no_wait;
+            return purge->no_wait;
         const auto* const deletion = std::get_if<amqp::QueueDelete>(perform->method.get());
-        return deletion && (any || deletion->no_wait);
+        return deletion && deletion->no_wait;
     };
     const RemoteChannel* const remote = channel.remote.get();
     const bool asks = remote && remote->asked;
@@ -80,12 +80,11 @@ bool LeaderWait::wait_with_commit(ChannelState& channel) {
 }
 
 bool LeaderWait::has_pending_removal(const SessionState& session) const {
+    // Once the client has gone, a late removal would take the messages of the next program.
+    if (!session.stats->awaits_close_ok) return false;
     if (core_.stopping || session.closing || !peers_.reaches_majority()) return false;
-    // A forwarded method never has no_wait, and a node of version 0.4.0 forwards the close at once.
-    const bool any = !can_repeat_declaration(session) &&
-                     peers_.reachable(forwarded_sessions_.origin_of(session));
     return std::ranges::any_of(
-        session.channels, [any](const auto& one) { return has_removal(*one.second, any); });
+        session.channels, [](const auto& one) { return has_removal(*one.second); });
 }
 
 std::optional<Milliseconds> LeaderWait::next_close_deadline() const {

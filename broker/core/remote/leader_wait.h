@@ -36,7 +36,7 @@ public:
     /// Returns true, and parks tx.commit, if one of the transaction's queues has no leader.
     bool wait_with_commit(ChannelState& channel);
     /// Returns true, and parks the close, if it would discard publishes that wait for a leader, or a
-    /// deletion or purge whose reply the client does not await.
+    /// deletion or purge with no-wait whose client awaits close-ok.
     bool wait_with_close(SessionState& session, CloseSession& command);
     /// Runs the closes whose deletions and purges have ended, or have taken too long.
     void resume_closes();

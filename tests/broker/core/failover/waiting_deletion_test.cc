@@ -96,6 +96,28 @@ TEST_P(WaitingDeletionTest, APurgeWhoseClientHasGivenUpTakesNoLaterMessages) {
     EXPECT_EQ(rest(), numbers(0, 3));
 }
 
+TEST_P(WaitingDeletionTest, APurgeWhoseClientHasExitedTakesNoLaterMessages) {
+    SimClient& impatient = nodes.client(2);
+    nodes.crash(0);
+    for (SimClient* const one : {&client, &impatient})
+        one->send(1, amqp::QueuePurge{.queue = "q", .no_wait = true});
+    impatient.send(0, amqp::ConnectionClose{});
+    nodes.run();
+    for (SimClient* const one : {&client, &impatient}) one->drop();
+    pass(2000);
+    EXPECT_EQ(rest(), numbers(0, 3));
+}
+
+TEST_P(WaitingDeletionTest, AnEmptyQueueIsDeletedWithoutALeaseIfItsClientHasExited) {
+    begin_handover(50);
+    client.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true, .no_wait = true});
+    pass(10);
+    ASSERT_TRUE(exists());
+    client.drop();
+    pass(10);
+    EXPECT_FALSE(exists());
+}
+
 TEST_P(WaitingDeletionTest, AnOperatorsDeletionWaitsForTheNewLeadersLease) {
     begin_handover(50);
     EXPECT_TRUE(entry(1, "work").here);
