@@ -115,6 +115,8 @@ struct CoreContext {
     Milliseconds pending_acks_since{0};
     /// These channels wait for a shard leader (see LeaderWait). Some may be closed by now.
     std::vector<ChannelKey> awaiting_leader;
+    /// At this monotonic time, this node has last learned of a new leader of any shard.
+    Milliseconds leaders_changed_at{0};
     /// These are the latest queues that the cluster's log has deleted without the condition
     /// if-empty. Other nodes may still route messages to them.
     std::deque<storage::QueueUid> deleted_with_contents;

@@ -30,7 +30,7 @@ bool has_delayed_messages(const CoreContext& core, const QueueEntry& queue) {
     // All sends pass through the queue's leader, which is this node.
     const ForwardedDelays& forwarded = exchange->forwarded_delays;
     if (forwarded.any_waits(core.wall_ms())) return true;
-    const bool is_known = forwarded.is_complete(core.wall_ms(), core.topology.leader_changes());
+    const bool is_known = forwarded.is_complete(core.wall_ms(), core.leaders_changed_at);
     return std::ranges::any_of(exchange->delay_queues, [&](const auto& delays) {
         if (const Queue* const here = delays->here.get())
             return here->order.ready() + here->delayed->size() + here->in_transit > 0;

@@ -64,6 +64,7 @@ void ShardLeaders::begin_copies() {
 
 void ShardLeaders::change_leader(NodeId shard, NodeId node) {
     transactions_.finish_at_once();
+    core_.leaders_changed_at = core_.now.monotonic;
     RemoteNode* const before = leader_of(shard);
     // The publishes that the previous leader has not answered are retried at the next one.
     if (before) retries_.reclaim(*before, shard);

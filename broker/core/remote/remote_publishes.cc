@@ -41,6 +41,12 @@ bool has_always_led(VirtualHost& vhost, const Message& message) {
     return queue && queue->here && queue->here->served_since == 0;
 }
 
+/// Just after a start or a change of leader, a follower's count of delayed messages may be too low.
+bool is_known_empty(const CoreContext& core, const Exchange& delaying) {
+    const Milliseconds lag(ForwardedDelays::kLagMaxMs);
+    return core.now.monotonic >= core.leaders_changed_at + lag && delaying.messages_delayed() == 0;
+}
+
 /// Makes the publish fail if so many of its parts pass the message over.
 void count_takers(
     const Topology& topology, RemoteWait& wait, const Message& message, std::size_t takers) {
@@ -237,9 +243,9 @@ void RemotePublishes::add_elsewhere(
         delaying->forwarded_delays.add(
             due_at_ms(*parts.message),
             core_.wall_ms(),
-            core_.topology.leader_changes(),
-            delaying->messages_delayed() == 0 ||
-                has_always_led(*channel.session->vhost, *parts.message));
+            core_.leaders_changed_at,
+            has_always_led(*channel.session->vhost, *parts.message) ||
+                is_known_empty(core_, *delaying));
     // An import or a redrive has one queue, so its publish is the next one to this node.
     if (parts.is_checked(queue))
         tell(

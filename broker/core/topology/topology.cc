@@ -173,12 +173,6 @@ bool Topology::note_surely_served(cluster::NodeId shard, Milliseconds until, Mil
     return shards_.at(shard).note_lease(until, now);
 }
 
-std::uint64_t Topology::leader_changes() const {
-    std::uint64_t count = 0;
-    for (const auto& [id, shard] : shards_) count += shard.leader_changes;
-    return count;
-}
-
 void Topology::set_server(cluster::NodeId shard, cluster::NodeId node) {
     const auto place = shards_.find(shard);
     if (place == shards_.end() || place->second.server == node) return;

@@ -155,8 +155,6 @@ public:
     std::uint64_t epoch() const { return epoch_; }
     /// Changes with what decides which queues are to move into a shard (queue_migration.h).
     std::uint64_t placement_epoch() const { return placement_epoch_; }
-    /// Returns how often this node has seen the leader of any shard change.
-    std::uint64_t leader_changes() const;
     /// No queue ever had this uid.
     storage::QueueUid next_queue_uid() const { return storage::QueueUid(queue_uid_max_ + 1); }
     void reserve_queue_uids(storage::QueueUid up_to);

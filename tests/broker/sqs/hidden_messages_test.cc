@@ -26,11 +26,11 @@ protected:
                        .add_string("delayed-retry-type", "all")
                        .add_long("delayed-retry-min", 5000));
     }
-    void delay_sends() {
+    void delay_sends(const char* seconds = "5") {
         cluster_.call(
             0,
             "SetQueueAttributes",
-            {{"QueueUrl", queue_}, {"Attributes", {{"DelaySeconds", "5"}}}});
+            {{"QueueUrl", queue_}, {"Attributes", {{"DelaySeconds", seconds}}}});
     }
     void delay_sends_at_node(std::size_t node) {
         amqp::ExchangeDeclare exchange{
@@ -201,6 +201,26 @@ TEST_P(HiddenMessagesTest, IfEmptyIgnoresADelayedMessageThatHasArrived) {
     cluster_.advance(150ms);
     remove(receive().at(0));
     EXPECT_TRUE(delete_if_empty());
+}
+
+TEST_P(HiddenMessagesTest, ANewLeaderDoesNotTrustItsLaggingCountOfDelayedMessages) {
+    delay_sends_at_node(1);
+    delay_sends("60");
+    const broker::VirtualHost& vhost = *nodes_.node(2).core().topology().find_vhost("/");
+    // Node 2's replica of the delay queue lacks the first message when the second one is sent.
+    nodes_.mute(1, 2);
+    send("a");
+    delay_sends("1");
+    nodes_.node(0).begin(broker::HandOverShard{vhost.find_queue(queue_)->home, cluster::NodeId(3)});
+    cluster_.advance(500ms);
+    ASSERT_TRUE(vhost.find_queue(queue_)->here);
+    send("b");
+    nodes_.unmute_all();
+    cluster_.advance(2s);
+    remove(receive().at(0));
+    nodes_.node(2).begin(broker::RemoveQueue{"/", queue_, true, false});
+    cluster_.advance(200ms);
+    EXPECT_NE(vhost.find_queue(queue_), nullptr);
 }
 
 TEST_P(HiddenMessagesTest, AFullQueueTakesItsDelayedMessages) {
