@@ -330,11 +330,13 @@ Done QueueMethods::answer(ChannelState& channel, const amqp::QueueDeclare& metho
     warn_of_ignored_deduplication(core_, *queue, method.arguments);
     if (!queue->here) {
         Done asked = remote_.declare(channel, *queue, method.no_wait);
+        if (asked.has_error() || method.queue.starts_with("amq.")) return asked;
         // If the queue ends before the answer comes, the method creates it again.
-        if (!asked.has_error() && channel.remote && channel.remote->asked &&
-            !method.queue.starts_with("amq."))
+        if (channel.parked == ParkReason::leader)
+            channel.deferred.front() = perform_again(channel, method);
+        else if (channel.remote && channel.remote->asked)
             channel.remote->again = perform_again(channel, method);
-        return asked;
+        return {};
     }
     ++core_.stats.queues_declared;
     // The client takes it for a new queue, which waits for its first consumer.
