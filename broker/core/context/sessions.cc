@@ -168,6 +168,9 @@ void Sessions::fail_channel(ChannelState& channel, AmqpError error) {
     // The lane expects a reply to each close.
     for (const LaneCommand& command : std::exchange(channel.deferred, {})) {
         note_dropped_will(session, command);
+        // A client that has sent connection.close may ignore the channel's error.
+        if (std::holds_alternative<Publish>(command) && session.stats->awaits_close_ok)
+            deny_close(key_of(channel), kPublishesInDoubt);
         if (!std::holds_alternative<CloseChannel>(command)) continue;
         core_.effects(session.lane).push_back(ChannelClosed{session.id, id});
     }

@@ -20,7 +20,7 @@ constexpr Milliseconds kRemovalTimeout = kLeaderTimeout / 2;
 
 /// Returns true if the channel waits for a queue or its leader, and has yet to delete or purge a
 /// queue with no-wait.
-bool has_removal(const ChannelState& channel) {
+bool has_removal(const Topology& topology, const ChannelState& channel) {
     const auto is_removal = [](const LaneCommand& command) {
         const auto* const perform = std::get_if<Perform>(&command);
         if (!perform) return false;
@@ -30,7 +30,9 @@ bool has_removal(const ChannelState& channel) {
         return deletion && deletion->no_wait;
     };
     const RemoteChannel* const remote = channel.remote.get();
-    const bool asks = remote && remote->asked;
+    const QueueEntry* const queue = remote ? topology.find_entry(remote->asked_queue) : nullptr;
+    // An unreplicated queue has no next leader that could answer.
+    const bool asks = remote && remote->asked && (!queue || queue->replicated);
     if (asks && remote->again && is_removal(*remote->again)) return true;
     return (asks || channel.parked == ParkReason::queue || channel.parked == ParkReason::leader) &&
            std::ranges::any_of(channel.deferred, is_removal);
@@ -83,8 +85,9 @@ bool LeaderWait::has_pending_removal(const SessionState& session) const {
     // Once the client has gone, a late removal would take the messages of the next program.
     if (!session.stats->awaits_close_ok) return false;
     if (core_.stopping || session.closing || !peers_.reaches_majority()) return false;
-    return std::ranges::any_of(
-        session.channels, [](const auto& one) { return has_removal(*one.second); });
+    return std::ranges::any_of(session.channels, [this](const auto& one) {
+        return has_removal(core_.topology, *one.second);
+    });
 }
 
 std::optional<Milliseconds> LeaderWait::next_close_deadline() const {

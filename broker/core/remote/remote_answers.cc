@@ -25,6 +25,14 @@ bool is_current_consumer(const RemoteChannel& remote, const RemoteNode& peer, Co
     return remote.consumes_at(slot) == &peer && !remote.asks_to_consume(&peer, slot);
 }
 
+/// Returns true if only the connection's close awaits the forwarded method. Its client would miss
+/// an error, so the commands behind the method must still run.
+bool is_awaited_only_by_close(const ChannelState& channel) {
+    const SessionState& session = *channel.session;
+    return channel.remote->silent && session.is_client_gone && session.stats->awaits_close_ok &&
+           !session.closing;
+}
+
 void note_stream_delivery(RemoteConsumer& consumer, const Deliver& delivery) {
     const std::optional<std::uint64_t> offset = stream_offset_of(*delivery.message);
     if (!offset || consumer.drops_deliveries) return;
@@ -197,6 +205,11 @@ Result<void> RemoteAnswers::handle(RemoteNode& peer, ChannelFailed& item) {
     ChannelState* const channel = sessions_.find_channel(found->second.key);
     stub->channels.erase(found);
     if (!channel) return {};
+    if (channel->remote->asked == &peer && is_awaited_only_by_close(*channel)) {
+        channel->remote->again.reset();
+        lose_place(peer, key_of(*channel));
+        return {};
+    }
     std::erase_if(channel->remote->places, [&](const auto& place) { return place.peer == &peer; });
     if (!channel->session->closing) sessions_.fail(*channel, std::move(*item.error));
     return {};
@@ -351,6 +364,7 @@ void RemoteAnswers::lose_place(RemoteNode& peer, const ChannelKey& key) {
 }
 
 void RemoteAnswers::fail_asked(ChannelState& channel) {
+    if (is_awaited_only_by_close(channel)) return answer_asked(channel, nullptr);
     RemoteChannel& remote = *channel.remote;
     const QueueEntry* const queue = core_.topology.find_entry(remote.asked_queue);
     AmqpError error =

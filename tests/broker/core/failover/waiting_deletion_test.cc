@@ -78,6 +78,29 @@ TEST_P(WaitingDeletionTest, ACloseAtAReplacedLeaderWaitsForTheNextOne) {
     expect_deletion_before_close(home);
 }
 
+TEST_P(WaitingDeletionTest, ARefusalThatOnlyACloseAwaitsDropsNoPublish) {
+    publish_numbers(home, "work", 0, 1);
+    pass(100);
+    nodes.stall(0, 1);
+    delete_publish_and_close(client);
+    pass(10);
+    nodes.unstall_all();
+    pass(100);
+    client.expect<amqp::ConnectionCloseOk>();
+    EXPECT_TRUE(exists());
+    expect_result();
+}
+
+TEST_P(WaitingDeletionTest, ACloseFailsIfAChannelErrorDropsAPublishMeanwhile) {
+    begin_handover(50);
+    delete_publish_and_close(client);
+    pass(10);
+    publish_numbers(home, "work", 0, 1);
+    pass(2000);
+    EXPECT_EQ(client.expect<amqp::ChannelClose>().reply_code, 406);
+    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
+}
+
 TEST_P(WaitingDeletionTest, ACloseWaitsForAPurge) {
     nodes.crash(0);
     client.send(1, amqp::QueuePurge{.queue = "q", .no_wait = true});
@@ -116,6 +139,18 @@ TEST_P(WaitingDeletionTest, AnEmptyQueueIsDeletedWithoutALeaseIfItsClientHasExit
     client.drop();
     pass(10);
     EXPECT_FALSE(exists());
+}
+
+TEST_P(WaitingDeletionTest, ADeclarationBehindADeletionCreatesTheQueueAgain) {
+    nodes.crash(0);
+    SimClient& worker = nodes.client(1);
+    client.send(1, amqp::QueueDelete{.queue = "work"});
+    pass(10);
+    worker.send(1, amqp::QueueDeclare{.queue = "work", .durable = true});
+    pass(3000);
+    client.expect<amqp::QueueDeleteOk>();
+    worker.expect<amqp::QueueDeclareOk>();
+    EXPECT_TRUE(exists());
 }
 
 TEST_P(WaitingDeletionTest, AnOperatorsDeletionWaitsForTheNewLeadersLease) {
