@@ -141,12 +141,18 @@ void Session::handle(const AckPacket& packet) {
 }
 
 void Session::handle(SubscribePacket& packet) {
+    // A change could take effect only when the next connection has the session's queues.
+    if (evicted_at_) return;
     // A bridge must not get back what it has forwarded, and passes the retain flag on.
     for (SubscribePacket::Entry& entry : packet.entries) {
         if (!is_bridge_ || entry.filter.starts_with("$share/")) continue;
         entry.options.no_local = entry.options.retain_as_published = true;
     }
     queues_.subscribe(packet);
+}
+
+void Session::handle(const UnsubscribePacket& packet) {
+    if (!evicted_at_) queues_.unsubscribe(packet);
 }
 
 void Session::handle(const PingPacket& /*packet*/) { context_.answer(kPingResponse); }
@@ -213,9 +219,9 @@ void Session::on_notice(Notice notice) {
             if (state_ == State::claiming) continue_claim();
             return;
         case Notice::evicted:
+            if (!evicted_at_) evicted_at_ = context_.now.monotonic;
             if (state_ != State::running || !queues_.stop_ending_groups()) return evict();
             // The input behind the UNSUBSCRIBE may have publishes and a DISCONNECT.
-            is_evicted_ = true;
             context_.deadline = context_.now.monotonic + kEvictionDelay;
             return;
         case Notice::will_stored:
@@ -298,7 +304,7 @@ void Session::flush() {
 void Session::on_deadline() {
     if (state_ < State::running) {
         on_handshake_timer();
-    } else if (state_ == State::running && is_evicted_) {
+    } else if (state_ == State::running && evicted_at_) {
         evict();
     } else if (state_ == State::running) {
         has_lost_socket_ ? end() : check_keep_alive();

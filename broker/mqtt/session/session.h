@@ -87,7 +87,7 @@ private:
     void handle(PublishPacket& packet) { inbox_.on_publish(packet); }
     void handle(const AckPacket& packet);
     void handle(SubscribePacket& packet);
-    void handle(const UnsubscribePacket& packet) { queues_.unsubscribe(packet); }
+    void handle(const UnsubscribePacket& packet);
     void handle(const PingPacket& packet);
     void handle(const DisconnectPacket& packet);
     void apply(const Confirm& confirm);
@@ -138,8 +138,6 @@ private:
     bool has_disconnected_ = false;
     /// The session still handles the input that has waited, which can end with a DISCONNECT.
     bool has_lost_socket_ = false;
-    /// Another connection waits for the client ID, and gets it at the deadline.
-    bool is_evicted_ = false;
     /// The client has asked for a session that ends with the connection.
     bool is_transient_ = false;
     bool is_bridge_ = false;
@@ -152,6 +150,8 @@ private:
     Milliseconds last_received_{0};
     /// No newer connection had the client ID at this monotonic time.
     Milliseconds verified_at_{0};
+    /// Since this monotonic time, another connection waits for the client ID.
+    std::optional<Milliseconds> evicted_at_;
     /// At this monotonic time the session looks for earlier deliveries that will not come again.
     std::optional<Milliseconds> next_search_;
     std::unique_ptr<Handshake> handshake_;

@@ -6,6 +6,8 @@ namespace {
 
 constexpr Milliseconds kOversizeLinger{1'000};
 constexpr Milliseconds kDrainTimeout{10'000};
+/// This is less than the time for which the next connection waits for the answer to its claim.
+constexpr Milliseconds kOvertakenAfter{2'500};
 
 }  // namespace
 
@@ -40,7 +42,7 @@ void Session::report_failure() {
 void Session::on_disconnect() {
     has_lost_socket_ = true;
     if (state_ < State::running) end();
-    if (state_ == State::running && !is_evicted_)
+    if (state_ == State::running && !evicted_at_)
         context_.deadline = context_.now.monotonic + kDrainTimeout;
     finish_event();
     if (state_ == State::ended) context_.deadline.reset();
@@ -86,7 +88,9 @@ void Session::close_in_core() {
             will_check_ == WillCheck::confirmed && will_->publish(context_, inbox_);
     }
     // The queues may belong to a newer connection by now.
-    if (!context_.host.has_paused(verified_at_, context_.now.monotonic)) queues_.close();
+    const Milliseconds now = context_.now.monotonic;
+    const bool is_overtaken = evicted_at_ && now > *evicted_at_ + kOvertakenAfter;
+    if (!is_overtaken && !context_.host.has_paused(verified_at_, now)) queues_.close();
     if (will_) will_->check_again(context_);
     context_.core.close(outbox_.close());
 }
