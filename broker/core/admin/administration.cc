@@ -263,7 +263,9 @@ void Administration::administer(AdminId id, RemoveQueue& request) {
     remove(id, request, core_.now.monotonic + kLeaderTimeout);
 }
 
-void Administration::remove(AdminId id, const RemoveQueue& request, Milliseconds deadline) {
+void Administration::remove(
+    AdminId id, const RemoveQueue& request, Milliseconds deadline,
+    std::optional<storage::Seq> next_seq) {
     QueueEntry* const entry = queue_to_operate(request.vhost, request.queue);
     if (!entry) return answer(id, {AdminOutcome::not_found, request.queue, 0});
     const Queue* const queue = entry->here.get();
@@ -274,11 +276,12 @@ void Administration::remove(AdminId id, const RemoveQueue& request, Milliseconds
         return answer(id, {AdminOutcome::not_empty, request.queue, 0});
     if (request.if_unused && !queue->consumers.empty())
         return answer(id, {AdminOutcome::in_use, request.queue, 0});
-    if (is_conditional && changes_.must_wait_to_judge(*queue, request.if_unused)) {
-        if (deadline <= core_.now.monotonic)
-            return answer(id, {AdminOutcome::unavailable, "the queue's leader is changing", 0});
-        return delayed_.push_back([=, this] { remove(id, request, deadline); });
-    }
+    // The operator may have given up, so a deletion that has waited takes no newer messages.
+    if (next_seq && (*next_seq != queue->order.next_seq() || deadline <= core_.now.monotonic))
+        return answer(id, {AdminOutcome::unavailable, "the queue's leader has changed", 0});
+    if (is_conditional && changes_.must_wait_to_judge(*queue, request.if_unused))
+        return delayed_.push_back(
+            [=, this, seq = queue->order.next_seq()] { remove(id, request, deadline, seq); });
     if (is_conditional && !changes_.can_judge(*entry))
         return answer(id, {AdminOutcome::unavailable, "the cluster has no majority", 0});
     AdminReply reply{AdminOutcome::done, {}, ready};

@@ -51,7 +51,10 @@ public:
 private:
     // These wait for the queue until `deadline` if necessary.
     void purge(AdminId id, const PurgeQueue& request, Milliseconds deadline);
-    void remove(AdminId id, const RemoveQueue& request, Milliseconds deadline);
+    /// `next_seq` was that of the queue when the deletion began to wait.
+    void remove(
+        AdminId id, const RemoveQueue& request, Milliseconds deadline,
+        std::optional<storage::Seq> next_seq = std::nullopt);
 
     /// Returns true if the import has more to do.
     bool step(Import& import);
