@@ -42,6 +42,29 @@ void drop_dependents(ChannelState& channel) {
     });
 }
 
+/// Returns true if a deletion or purge fails that only the connection's close awaits. Its client
+/// would miss the error, so the commands behind the method must still run.
+bool is_unnoticed_refusal(const ChannelState& channel, const amqp::AmqpError& error) {
+    const SessionState& session = *channel.session;
+    const bool is_removal = error.class_id == amqp::QueueDelete::kClassId &&
+                            (error.method_id == amqp::QueueDelete::kMethodId ||
+                             error.method_id == amqp::QueuePurge::kMethodId);
+    return is_removal && !channel.waiting && session.is_client_gone &&
+           session.stats->awaits_close_ok;
+}
+
+/// Denies the close if the channel's deferred commands are dropped, because a client that has sent
+/// connection.close does not learn of the error.
+void deny_close_for_deferred(Sessions& sessions, const ChannelState& channel) {
+    if (!channel.session->stats->awaits_close_ok) return;
+    for (const LaneCommand& command : channel.deferred) {
+        if (std::holds_alternative<Publish>(command))
+            sessions.deny_close(key_of(channel), kPublishesInDoubt);
+        else if (std::holds_alternative<Settle>(command))
+            sessions.deny_close(key_of(channel), kAcksInDoubt);
+    }
+}
+
 void note_dropped_will(SessionState& session, const LaneCommand& dropped) {
     const auto* const publish = std::get_if<Publish>(&dropped);
     if (publish && publish->was_permitted) session.close_denial = SessionClosed::kWillDropped;
@@ -150,6 +173,7 @@ void Sessions::drain_deferred(SessionState& session, ChannelId id) {
 
 void Sessions::forget_session(const ChannelKey& key) {
     std::unique_ptr<SessionState>& session = sessions_[key.lane][key.session.slot];
+    for (const auto& [id, channel] : session->channels) deny_close_for_deferred(*this, *channel);
     leave(*session);
     core_.effects(key.lane).push_back(SessionClosed{key.session, session->close_denial});
     session.reset();
@@ -165,12 +189,10 @@ void Sessions::fail_channel(ChannelState& channel, AmqpError error) {
     channel.waiting = true;
     core_.effects(session.lane).push_back(ChannelFailed{session.id, id, std::move(error)});
     if (!is_draining() && !session.closing) keep_will(channel);
+    deny_close_for_deferred(*this, channel);
     // The lane expects a reply to each close.
     for (const LaneCommand& command : std::exchange(channel.deferred, {})) {
         note_dropped_will(session, command);
-        // A client that has sent connection.close may ignore the channel's error.
-        if (std::holds_alternative<Publish>(command) && session.stats->awaits_close_ok)
-            deny_close(key_of(channel), kPublishesInDoubt);
         if (!std::holds_alternative<CloseChannel>(command)) continue;
         core_.effects(session.lane).push_back(ChannelClosed{session.id, id});
     }
@@ -191,6 +213,7 @@ void Sessions::keep_will(ChannelState& failed) {
 
 void Sessions::fail(ChannelState& channel, AmqpError error) {
     if (channel.session->access && channel.session->access->lacks_answer()) return;
+    if (is_unnoticed_refusal(channel, error)) return;
     if (!error.closes_connection()) return fail_channel(channel, std::move(error));
     SessionState& session = *channel.session;
     session.closing = true;

@@ -15,8 +15,8 @@ namespace {
 constexpr Milliseconds kLeaderCheckInterval{250};
 constexpr Milliseconds kDeletionRetry{50};
 /// A close waits this long for a deletion or purge. That covers an election and the wait for
-/// consumers, and ends before the method would fail its channel with the commands behind it.
-constexpr Milliseconds kRemovalTimeout = kLeaderTimeout / 2;
+/// consumers.
+constexpr Milliseconds kRemovalTimeout{5000};
 
 /// Returns true if the channel waits for a queue or its leader, and has yet to delete or purge a
 /// queue with no-wait.

@@ -33,6 +33,18 @@ bool is_awaited_only_by_close(const ChannelState& channel) {
            !session.closing;
 }
 
+/// Gives up the session's methods at `peer` that only its close awaits, and returns whether it had any.
+bool skip_unawaited(SessionState& session, const RemoteNode& peer) {
+    bool has_any = false;
+    for (const auto& [id, channel] : session.channels) {
+        if (!channel->remote || channel->remote->asked != &peer) continue;
+        if (!is_awaited_only_by_close(*channel)) continue;
+        channel->remote->again.reset();
+        has_any = true;
+    }
+    return has_any;
+}
+
 void note_stream_delivery(RemoteConsumer& consumer, const Deliver& delivery) {
     const std::optional<std::uint64_t> offset = stream_offset_of(*delivery.message);
     if (!offset || consumer.drops_deliveries) return;
@@ -222,7 +234,8 @@ Result<void> RemoteAnswers::handle(RemoteNode& peer, SessionFailed& item) {
     if (stub->closing) return {};
     SessionState* const session = sessions_.find(stub->lane, stub->client);
     // connection_forced means that the node is stopping. Any other error is the client's fault.
-    if (session && !session->closing && item.error->code != ReplyCode::connection_forced) {
+    if (session && !session->closing && item.error->code != ReplyCode::connection_forced &&
+        !skip_unawaited(*session, peer)) {
         session->closing = true;
         core_.effects(session->lane).push_back(SessionFailed{session->id, std::move(item.error)});
         return {};

@@ -91,14 +91,56 @@ TEST_P(WaitingDeletionTest, ARefusalThatOnlyACloseAwaitsDropsNoPublish) {
     expect_result();
 }
 
-TEST_P(WaitingDeletionTest, ACloseFailsIfAChannelErrorDropsAPublishMeanwhile) {
+TEST_P(WaitingDeletionTest, ARefusalAfterAWaitAtTheLeaderDropsNoPublish) {
     begin_handover(50);
     delete_publish_and_close(client);
     pass(10);
     publish_numbers(home, "work", 0, 1);
     pass(2000);
-    EXPECT_EQ(client.expect<amqp::ChannelClose>().reply_code, 406);
+    client.expect<amqp::ConnectionCloseOk>();
+    EXPECT_TRUE(exists());
+    expect_result();
+}
+
+TEST_P(WaitingDeletionTest, ACloseFailsIfAChannelErrorDropsAPublishMeanwhile) {
+    begin_handover(50);
+    client.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true, .no_wait = true});
+    client.send(1, amqp::QueueDeclare{.queue = "missing", .passive = true, .no_wait = true});
+    client.publish(1, "", "results", "done");
+    client.send(0, amqp::ConnectionClose{});
+    pass(2000);
+    EXPECT_EQ(client.expect<amqp::ChannelClose>().reply_code, 404);
     EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
+}
+
+TEST_P(WaitingDeletionTest, ACloseFailsIfTheBrokerEndsItsConnectionMeanwhile) {
+    nodes.crash(0);
+    delete_publish_and_close(client);
+    pass(10);
+    nodes.node(1).begin(CloseConnections{{}, true, "maintenance"});
+    pass(2000);
+    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
+}
+
+TEST_P(WaitingDeletionTest, AConnectionErrorThatOnlyACloseAwaitsDropsNoPublish) {
+    home.call<amqp::QueueDeleteOk>(1, amqp::QueueDelete{.queue = "work"});
+    // A quorum queue does not support the condition.
+    declare(home, "work", amqp::Table().add_string("x-queue-type", "quorum"));
+    nodes.stall(0, 1);
+    delete_publish_and_close(client);
+    pass(10);
+    nodes.unstall_all();
+    pass(100);
+    client.expect<amqp::ConnectionCloseOk>();
+    expect_result();
+}
+
+TEST_P(WaitingDeletionTest, AnOperatorsDeletionTakesNoMessageThatArrivesDuringItsWait) {
+    begin_handover(50);
+    nodes.node(1).begin(RemoveQueue{"/", "work", false, true});
+    publish_numbers(home, "work", 0, 1);
+    pass(1000);
+    EXPECT_EQ(rest("work"), numbers(0, 1));
 }
 
 TEST_P(WaitingDeletionTest, ACloseWaitsForAPurge) {
