@@ -9,6 +9,9 @@ class SessionsTest : public testing::Test, public SessionListener {
 protected:
     using Indexes = std::vector<DeliveryIndex>;
 
+    /// A login gives each session its statistics.
+    SessionsTest() { session.stats = std::make_shared<ConnectionStats>(); }
+
     void perform(LaneIndex, LaneCommand& command) override {
         if (const auto* const close = std::get_if<CloseSession>(&command))
             performed.push_back(close->session.slot);
