@@ -256,6 +256,7 @@ void Administration::purge(AdminId id, const PurgeQueue& request, Milliseconds d
 }
 
 void Administration::resume_delayed() {
+    if (delayed_.empty()) return;
     for (const auto& repeat : std::exchange(delayed_, {})) repeat();
 }
 

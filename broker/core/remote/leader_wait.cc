@@ -96,7 +96,6 @@ std::optional<Milliseconds> LeaderWait::next_close_deadline() const {
 }
 
 void LeaderWait::resume_closes() {
-    if (!next_close_deadline()) return;
     sessions_.resume_closes(ParkReason::queue, [this](const ParkedClose& close) {
         const SessionState* const session = sessions_.find(close.lane, close.command.session);
         return !session || !has_pending_removal(*session);
@@ -106,11 +105,15 @@ void LeaderWait::resume_closes() {
             return close.since + kRemovalTimeout <= core_.now.monotonic;
         });
     });
+    has_parked_closes_ = next_close_deadline().has_value();
 }
 
 bool LeaderWait::wait_with_close(SessionState& session, CloseSession& command) {
-    if (!sessions_.is_draining() && has_pending_removal(session))
-        return sessions_.park_close(session, std::move(command), ParkReason::queue), true;
+    if (!sessions_.is_draining() && has_pending_removal(session)) {
+        sessions_.park_close(session, std::move(command), ParkReason::queue);
+        has_parked_closes_ = true;
+        return true;
+    }
     const auto publishes = [](const auto& one) {
         return one.second->server_awaited_until &&
                std::ranges::any_of(one.second->deferred, [](const LaneCommand& next) {
