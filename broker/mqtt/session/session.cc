@@ -17,8 +17,8 @@ constexpr std::size_t kLookAheadBytesMax = std::size_t{1024} * 1024;
 constexpr Milliseconds kSearchInterval{1'000};
 /// The core may send no more confirms after it has ended the session, and a stop is waiting.
 constexpr Milliseconds kDismissalTimeout{1'000};
-/// This suffices to handle the input that has waited, and is less than the timeout of a claim.
-constexpr Milliseconds kEvictionDelay{1'500};
+/// This suffices to handle the input that has waited, while the next connection still waits.
+constexpr Milliseconds kEvictionDelay = kClaimTimeout / 2;
 
 }  // namespace
 

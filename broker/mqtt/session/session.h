@@ -6,6 +6,9 @@
 
 namespace lvt::broker::mqtt {
 
+/// After this time, a connection stops waiting for a node that does not answer its claim.
+inline constexpr Milliseconds kClaimTimeout{3'000};
+
 class Session final : public SocketSession {
 public:
     /// `config` and `host` must outlive the session.

@@ -12,8 +12,6 @@
 namespace lvt::broker::mqtt {
 namespace {
 
-/// After this time, a connection stops waiting for a node that does not answer its claim.
-constexpr Milliseconds kClaimTimeout{3'000};
 /// After this time, a connection goes on although its will may not be stored.
 constexpr Milliseconds kWillTimeout{3'000};
 /// A CONNECT that is read within this time after a pause may have waited during the pause.

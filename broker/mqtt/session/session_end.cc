@@ -6,8 +6,8 @@ namespace {
 
 constexpr Milliseconds kOversizeLinger{1'000};
 constexpr Milliseconds kDrainTimeout{10'000};
-/// This is less than the time for which the next connection waits for the answer to its claim.
-constexpr Milliseconds kOvertakenAfter{2'500};
+/// After this time, the next connection may stop waiting before a change of the queues ends.
+constexpr Milliseconds kOvertakenAfter = kClaimTimeout - Milliseconds{500};
 
 }  // namespace
 
