@@ -297,8 +297,10 @@ TurnOutput& CoreState::end_turn(Time now) {
     if (!core_.stopping) trim_caches(core_);
     consumers_.large().resume_queues();
     do {
-        if (access_.has_parked_closes()) access_.resume_closes();
-        if (leader_wait_.has_parked_closes()) leader_wait_.resume_closes();
+        if (sessions_.has_parked_closes()) {
+            access_.resume_closes();
+            leader_wait_.resume_closes();
+        }
         dispatcher_.run_all();
         if (!transactions_.is_under_way() &&
             (snapshot_wanted_ || core_.commits.due(core_.now.monotonic, core_.topology)))
@@ -353,7 +355,7 @@ std::optional<Milliseconds> CoreState::next_deadline() const {
     consider(flow_control_.next_deadline());
     consider(sampler_.next());
     consider(logins_.next_deadline());
-    if (leader_wait_.has_parked_closes()) consider(leader_wait_.next_close_deadline());
+    if (sessions_.has_parked_closes()) consider(leader_wait_.next_close_deadline());
     if (core_.clustered()) {
         consider(changes_.next_deadline());
         consider(operations_.next_deadline());

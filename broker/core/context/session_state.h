@@ -217,8 +217,8 @@ struct SessionState : Principal {
     std::uint64_t spared_bytes = 0;
     /// Commands or the close of the connection are parked for a later turn.
     bool waits_for_turn = false;
-    /// The client has left, but its close has to wait.
-    bool is_client_gone = false;
+    /// The connection's close has had to wait, so its client takes no more deliveries.
+    bool is_leaving = false;
     /// See Login.
     bool internal = false;
     bool owner = false;

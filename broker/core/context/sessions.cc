@@ -49,8 +49,7 @@ bool is_unnoticed_refusal(const ChannelState& channel, const amqp::AmqpError& er
     const bool is_removal = error.class_id == amqp::QueueDelete::kClassId &&
                             (error.method_id == amqp::QueueDelete::kMethodId ||
                              error.method_id == amqp::QueuePurge::kMethodId);
-    return is_removal && !channel.waiting && session.is_client_gone &&
-           session.stats->awaits_close_ok;
+    return is_removal && !channel.waiting && session.is_leaving && session.stats->awaits_close_ok;
 }
 
 /// Denies the close if the channel's deferred commands are dropped, because a client that has sent
@@ -323,10 +322,10 @@ void Sessions::park_close(SessionState& session, CloseSession command, ParkReaso
     closes_[{reason, session.number}] = {
         session.lane, std::move(command), core_.now.monotonic, session.last_proposal};
     if (reason == ParkReason::turn) return await_turn(session);
-    // The client is gone, so a delivery without acknowledgement would be lost.
+    // The client is leaving, so a delivery without acknowledgement would be lost.
     constexpr std::uint64_t kMoreThanAnyWindow = std::uint64_t{1} << 40;
     session.delivery_credit.take(kMoreThanAnyWindow);
-    session.is_client_gone = true;
+    session.is_leaving = true;
     listener_.on_client_gone(session);
 }
 

@@ -150,6 +150,7 @@ public:
     void resume_yielded();
 
     void park_close(SessionState& session, CloseSession command, ParkReason reason);
+    bool has_parked_closes() const { return !closes_.empty(); }
     /// Runs the closes with this reason again, or only those for which `is_due` returns true.
     void resume_closes(
         ParkReason reason, const std::function<bool(const ParkedClose&)>& is_due = nullptr);

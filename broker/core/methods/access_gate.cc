@@ -90,7 +90,6 @@ bool AccessGate::wait_with_close(LaneIndex lane, CloseSession& command) {
     if (!session || !session->access) return false;
     if (must_delay_close(*session) && !core_.stopping) {
         sessions_.park_close(*session, std::move(command), ParkReason::access);
-        has_parked_closes_ = true;
         return true;
     }
     session->access->before_vhost.clear();
@@ -125,12 +124,9 @@ void AccessGate::on_answer(const AccessCheck& check, AccessAnswer answer) {
 }
 
 void AccessGate::resume_closes() {
-    has_parked_closes_ = false;
     sessions_.resume_closes(ParkReason::access, [this](const ParkedClose& close) {
         const SessionState* const session = sessions_.find(close.lane, close.command.session);
-        const bool waits = session && session->access && must_delay_close(*session);
-        has_parked_closes_ |= waits;
-        return !waits;
+        return !session || !session->access || !must_delay_close(*session);
     });
 }
 

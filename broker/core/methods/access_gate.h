@@ -42,7 +42,6 @@ public:
     void on_deferred(ChannelState& channel);
     /// Delays the close while a command before it may need an answer, and returns whether it did.
     bool wait_with_close(LaneIndex lane, CloseSession& command);
-    bool has_parked_closes() const { return has_parked_closes_; }
     /// Runs the delayed closes that need not wait any longer.
     void resume_closes();
 
@@ -59,7 +58,6 @@ private:
     Sessions& sessions_;
     FlowControl& flow_control_;
     std::uint64_t last_number_ = 0;
-    bool has_parked_closes_ = false;
 };
 
 }  // namespace lvt::broker

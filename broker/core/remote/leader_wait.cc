@@ -105,13 +105,11 @@ void LeaderWait::resume_closes() {
             return close.since + kRemovalTimeout <= core_.now.monotonic;
         });
     });
-    has_parked_closes_ = next_close_deadline().has_value();
 }
 
 bool LeaderWait::wait_with_close(SessionState& session, CloseSession& command) {
     if (!sessions_.is_draining() && has_pending_removal(session)) {
         sessions_.park_close(session, std::move(command), ParkReason::queue);
-        has_parked_closes_ = true;
         return true;
     }
     const auto publishes = [](const auto& one) {

@@ -35,11 +35,9 @@ public:
     bool wait(ChannelState& channel, const Route& route, Publish& command);
     /// Returns true, and parks tx.commit, if one of the transaction's queues has no leader.
     bool wait_with_commit(ChannelState& channel);
-    /// Returns true, and parks the close, if it would discard publishes that wait for a leader, or a
-    /// deletion or purge with no-wait whose client awaits close-ok.
+    /// Returns true, and parks the close, if it would discard publishes that wait for a leader, or
+    /// a deletion or purge with no-wait whose client awaits close-ok.
     bool wait_with_close(SessionState& session, CloseSession& command);
-    /// Returns false if no close waits for a deletion or purge.
-    bool has_parked_closes() const { return has_parked_closes_; }
     /// Runs the closes whose deletions and purges have ended, or have taken too long.
     void resume_closes();
     std::optional<Milliseconds> next_close_deadline() const;
@@ -72,7 +70,6 @@ private:
     ForwardedSessions& forwarded_sessions_;
     PublishRetries& retries_;
     bool wakes_ = false;
-    bool has_parked_closes_ = false;
     /// When the methods that wait for a deletion run again.
     std::optional<Milliseconds> retry_at_;
 };

@@ -29,11 +29,11 @@ bool is_current_consumer(const RemoteChannel& remote, const RemoteNode& peer, Co
 /// an error, so the commands behind the method must still run.
 bool is_awaited_only_by_close(const ChannelState& channel) {
     const SessionState& session = *channel.session;
-    return channel.remote->silent && session.is_client_gone && session.stats->awaits_close_ok &&
+    return channel.remote->silent && session.is_leaving && session.stats->awaits_close_ok &&
            !session.closing;
 }
 
-/// Gives up the session's methods at `peer` that only its close awaits, and returns whether it had any.
+/// Gives up the session's methods at `peer` that only its close awaits. Returns true if it had any.
 bool skip_unawaited(SessionState& session, const RemoteNode& peer) {
     bool has_any = false;
     for (const auto& [id, channel] : session.channels) {

@@ -167,7 +167,7 @@ Done RemoteQueues::get(
 }
 
 Done RemoteQueues::consume(ChannelState& channel, const QueueEntry& queue, const Consume& command) {
-    if (channel.session->is_client_gone && command.method->no_ack) return {};
+    if (channel.session->is_leaving && command.method->no_ack) return {};
     if (!ShortView::of(queue.name)) return not_forwardable(queue);
     const RemoteChannel::Place* const place = reach(channel, queue);
     std::optional<LaneCommand> again;

@@ -14,10 +14,10 @@ protected:
         home.declare_queue(1, "work");
         nodes.client(2).declare_queue(1, "results");
     }
-    /// Node 1 serves the queues after `wait` milliseconds, and gets its lease later.
-    void begin_handover(std::int64_t wait) {
+    /// Node 1 serves the queues afterwards, but gets its lease later.
+    void begin_handover() {
         nodes.node(0).begin(HandOverShard{entry(0, "work").home, cluster::NodeId(2)});
-        pass(wait);
+        pass(50);
     }
     /// A majority still replies to each leader, but too late for a lease.
     void slow_down_links() {
@@ -52,17 +52,17 @@ protected:
 INSTANTIATE_TEST_SUITE_P(Modes, WaitingDeletionTest, remote_modes(), name_of_mode);
 
 TEST_P(WaitingDeletionTest, ACloseAtTheNewLeaderWaitsForItsLease) {
-    begin_handover(50);
+    begin_handover();
     expect_deletion_before_close(client);
 }
 
 TEST_P(WaitingDeletionTest, ACloseAtAFollowerWaitsForTheNewLeadersLease) {
-    begin_handover(50);
+    begin_handover();
     expect_deletion_before_close(home);
 }
 
 TEST_P(WaitingDeletionTest, ACloseWaitsForADeletionBehindAnotherForwardedMethod) {
-    begin_handover(50);
+    begin_handover();
     home.send(1, amqp::QueueDeclare{.queue = "work", .passive = true, .no_wait = true});
     expect_deletion_before_close(home);
 }
@@ -92,7 +92,7 @@ TEST_P(WaitingDeletionTest, ARefusalThatOnlyACloseAwaitsDropsNoPublish) {
 }
 
 TEST_P(WaitingDeletionTest, ARefusalAfterAWaitAtTheLeaderDropsNoPublish) {
-    begin_handover(50);
+    begin_handover();
     delete_publish_and_close(client);
     pass(10);
     publish_numbers(home, "work", 0, 1);
@@ -103,7 +103,7 @@ TEST_P(WaitingDeletionTest, ARefusalAfterAWaitAtTheLeaderDropsNoPublish) {
 }
 
 TEST_P(WaitingDeletionTest, ACloseFailsIfAChannelErrorDropsAPublishMeanwhile) {
-    begin_handover(50);
+    begin_handover();
     client.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true, .no_wait = true});
     client.send(1, amqp::QueueDeclare{.queue = "missing", .passive = true, .no_wait = true});
     client.publish(1, "", "results", "done");
@@ -136,7 +136,7 @@ TEST_P(WaitingDeletionTest, AConnectionErrorThatOnlyACloseAwaitsDropsNoPublish) 
 }
 
 TEST_P(WaitingDeletionTest, AnOperatorsDeletionTakesNoMessageThatArrivesDuringItsWait) {
-    begin_handover(50);
+    begin_handover();
     nodes.node(1).begin(RemoveQueue{"/", "work", false, true});
     publish_numbers(home, "work", 0, 1);
     pass(1000);
@@ -174,7 +174,7 @@ TEST_P(WaitingDeletionTest, APurgeWhoseClientHasExitedTakesNoLaterMessages) {
 }
 
 TEST_P(WaitingDeletionTest, AnEmptyQueueIsDeletedWithoutALeaseIfItsClientHasExited) {
-    begin_handover(50);
+    begin_handover();
     client.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true, .no_wait = true});
     pass(10);
     ASSERT_TRUE(exists());
@@ -196,7 +196,7 @@ TEST_P(WaitingDeletionTest, ADeclarationBehindADeletionCreatesTheQueueAgain) {
 }
 
 TEST_P(WaitingDeletionTest, AnOperatorsDeletionWaitsForTheNewLeadersLease) {
-    begin_handover(50);
+    begin_handover();
     EXPECT_TRUE(entry(1, "work").here);
     nodes.node(1).begin(RemoveQueue{"/", "work", true, true});
     pass(50);
