@@ -43,7 +43,7 @@ void drop_dependents(ChannelState& channel) {
 }
 
 /// Returns true if a deletion or purge fails that only the connection's close awaits. Its client
-/// would miss the error, so the commands behind the method must still run.
+/// would miss the error, so the publishes and acks behind the method must still run.
 bool is_unnoticed_refusal(const ChannelState& channel, const amqp::AmqpError& error) {
     const SessionState& session = *channel.session;
     const bool is_removal = error.class_id == amqp::QueueDelete::kClassId &&
@@ -73,6 +73,19 @@ void note_dropped_will(SessionState& session, const LaneCommand& dropped) {
 
 using amqp::AmqpError;
 using amqp::ReplyCode;
+
+void drop_removals(ChannelState& channel) {
+    std::erase_if(channel.deferred, [](const LaneCommand& command) {
+        const auto* const perform = std::get_if<Perform>(&command);
+        if (!perform) return false;
+        const amqp::Method& method = *perform->method;
+        return std::holds_alternative<amqp::QueueDelete>(method) ||
+               std::holds_alternative<amqp::QueuePurge>(method) ||
+               std::holds_alternative<amqp::QueueUnbind>(method) ||
+               std::holds_alternative<amqp::ExchangeDelete>(method) ||
+               std::holds_alternative<amqp::ExchangeUnbind>(method);
+    });
+}
 
 Sessions::Sessions(CoreContext& core, std::size_t lanes, SessionListener& listener)
     : core_(core), listener_(listener), sessions_(lanes + 1) {
@@ -212,7 +225,7 @@ void Sessions::keep_will(ChannelState& failed) {
 
 void Sessions::fail(ChannelState& channel, AmqpError error) {
     if (channel.session->access && channel.session->access->lacks_answer()) return;
-    if (is_unnoticed_refusal(channel, error)) return;
+    if (is_unnoticed_refusal(channel, error)) return drop_removals(channel);
     if (!error.closes_connection()) return fail_channel(channel, std::move(error));
     SessionState& session = *channel.session;
     session.closing = true;

@@ -26,7 +26,7 @@ bool is_current_consumer(const RemoteChannel& remote, const RemoteNode& peer, Co
 }
 
 /// Returns true if only the connection's close awaits the forwarded method. Its client would miss
-/// an error, so the commands behind the method must still run.
+/// an error, so the publishes and acks behind the method must still run.
 bool is_awaited_only_by_close(const ChannelState& channel) {
     const SessionState& session = *channel.session;
     return channel.remote->silent && session.is_leaving && session.stats->awaits_close_ok &&
@@ -377,7 +377,10 @@ void RemoteAnswers::lose_place(RemoteNode& peer, const ChannelKey& key) {
 }
 
 void RemoteAnswers::fail_asked(ChannelState& channel) {
-    if (is_awaited_only_by_close(channel)) return answer_asked(channel, nullptr);
+    if (is_awaited_only_by_close(channel)) {
+        drop_removals(channel);
+        return answer_asked(channel, nullptr);
+    }
     RemoteChannel& remote = *channel.remote;
     const QueueEntry* const queue = core_.topology.find_entry(remote.asked_queue);
     AmqpError error =

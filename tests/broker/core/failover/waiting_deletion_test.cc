@@ -39,6 +39,14 @@ protected:
         EXPECT_FALSE(exists());
         expect_result();
     }
+    /// The first deletion is refused, and must guard the removals behind it.
+    static void retire_and_close(SimClient& program) {
+        program.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true, .no_wait = true});
+        program.send(1, amqp::QueuePurge{.queue = "results", .no_wait = true});
+        program.send(1, amqp::QueueDelete{.queue = "results", .no_wait = true});
+        program.publish(1, "", "results", "done");
+        program.send(0, amqp::ConnectionClose{});
+    }
     void expect_result() {
         nodes.delay_groups(Milliseconds{0});
         pass(1000);
@@ -100,6 +108,31 @@ TEST_P(WaitingDeletionTest, ARefusalAfterAWaitAtTheLeaderDropsNoPublish) {
     client.expect<amqp::ConnectionCloseOk>();
     EXPECT_TRUE(exists());
     expect_result();
+}
+
+TEST_P(WaitingDeletionTest, AForwardedRefusalGuardsTheRemovalsBehindIt) {
+    publish_numbers(home, "work", 0, 1);
+    publish_numbers(home, "results", 0, 1);
+    pass(100);
+    nodes.stall(0, 1);
+    retire_and_close(client);
+    pass(10);
+    nodes.unstall_all();
+    pass(1000);
+    client.expect<amqp::ConnectionCloseOk>();
+    EXPECT_EQ(rest("results").size(), 2U);
+}
+
+TEST_P(WaitingDeletionTest, ALocalRefusalGuardsTheRemovalsBehindIt) {
+    publish_numbers(home, "results", 0, 1);
+    pass(100);
+    begin_handover();
+    retire_and_close(client);
+    pass(10);
+    publish_numbers(home, "work", 0, 1);
+    pass(2000);
+    client.expect<amqp::ConnectionCloseOk>();
+    EXPECT_EQ(rest("results").size(), 2U);
 }
 
 TEST_P(WaitingDeletionTest, ACloseFailsIfAChannelErrorDropsAPublishMeanwhile) {
