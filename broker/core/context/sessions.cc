@@ -42,14 +42,16 @@ void drop_dependents(ChannelState& channel) {
     });
 }
 
-/// Returns true if a deletion or purge fails that only the connection's close awaits. Its client
-/// would miss the error, so the publishes and acks behind the method must still run.
+/// Returns true if a deletion that only the connection's close awaits fails for its condition. Its
+/// client would miss the error, so the publishes and acks behind the method must still run. After
+/// other errors they must not, because their queue may be missing.
 bool is_unnoticed_refusal(const ChannelState& channel, const amqp::AmqpError& error) {
     const SessionState& session = *channel.session;
-    const bool is_removal = error.class_id == amqp::QueueDelete::kClassId &&
-                            (error.method_id == amqp::QueueDelete::kMethodId ||
-                             error.method_id == amqp::QueuePurge::kMethodId);
-    return is_removal && !channel.waiting && session.is_leaving && session.stats->awaits_close_ok;
+    const bool is_condition = error.class_id == amqp::QueueDelete::kClassId &&
+                              error.method_id == amqp::QueueDelete::kMethodId &&
+                              (error.code == amqp::ReplyCode::precondition_failed ||
+                               error.code == amqp::ReplyCode::not_implemented);
+    return is_condition && !channel.waiting && session.is_leaving && session.stats->awaits_close_ok;
 }
 
 /// Denies the close if the channel's deferred commands are dropped, because a client that has sent

@@ -146,6 +146,17 @@ TEST_P(WaitingDeletionTest, ACloseFailsIfAChannelErrorDropsAPublishMeanwhile) {
     EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
 }
 
+TEST_P(WaitingDeletionTest, APurgeOfAMissingQueueFailsItsChannelWhileACloseWaits) {
+    begin_handover();
+    client.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true, .no_wait = true});
+    client.send(1, amqp::QueuePurge{.queue = "missing", .no_wait = true});
+    client.publish(1, "", "missing", "done");
+    client.send(0, amqp::ConnectionClose{});
+    pass(2000);
+    EXPECT_EQ(client.expect<amqp::ChannelClose>().reply_code, 404);
+    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
+}
+
 TEST_P(WaitingDeletionTest, ACloseFailsIfTheBrokerEndsItsConnectionMeanwhile) {
     nodes.crash(0);
     delete_publish_and_close(client);
