@@ -135,6 +135,19 @@ TEST_P(WaitingDeletionTest, ALocalRefusalGuardsTheRemovalsBehindIt) {
     EXPECT_EQ(rest("results").size(), 2U);
 }
 
+TEST_P(WaitingDeletionTest, ARefusalFailsItsChannelIfTheCloseWaitsForADeclaration) {
+    publish_numbers(home, "work", 0, 1);
+    pass(100);
+    nodes.hold_metadata(0, true);
+    home.send(1, amqp::QueueDeclare{.queue = "log", .durable = true, .no_wait = true});
+    delete_publish_and_close(home);
+    pass(10);
+    nodes.hold_metadata(0, false);
+    pass(1000);
+    EXPECT_EQ(home.expect<amqp::ChannelClose>().reply_code, 406);
+    EXPECT_TRUE(rest("results").empty());
+}
+
 TEST_P(WaitingDeletionTest, ACloseFailsIfAChannelErrorDropsAPublishMeanwhile) {
     begin_handover();
     client.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true, .no_wait = true});
