@@ -5,7 +5,7 @@ import socket
 from urllib.parse import urlsplit
 
 from pika.frame import Method
-from pika.spec import Basic
+from pika.spec import Basic, Queue
 
 from kit_case import LONG_MS, KitCase, request
 from leveret_broker import main
@@ -80,6 +80,19 @@ class Waits(KitCase):
         self.fill(1, b"job")
         self.service.released.set()
         self.assertEqual([b"job"], self.drain(1))
+
+    def test_a_script_that_has_exited_does_not_purge_at_the_next_leader(self):
+        self.fill(1, b"job")
+        script = self.raw("bob", "pw-bob")
+        self.lose_majority()
+        script.send(2 * Method(1, Queue.Purge(queue="jobs", nowait=True)).marshal())
+        eventually(lambda: self.service.count("resource"))
+        script.socket.shutdown(socket.SHUT_WR)
+        self.assertEqual(b"", script.socket.recv(1))
+        for node in (1, 2):
+            self.change(node, "start")
+        self.post("/test/leader", queue="jobs", timeout_ms=LONG_MS)
+        self.assertEqual([b"job"], self.drain(0))
 
 
 if __name__ == "__main__":
