@@ -42,14 +42,6 @@ void drop_dependents(ChannelState& channel) {
     });
 }
 
-/// Returns true if a deletion has failed for its condition.
-bool is_failed_condition(const amqp::AmqpError& error) {
-    return error.class_id == amqp::QueueDelete::kClassId &&
-           error.method_id == amqp::QueueDelete::kMethodId &&
-           (error.code == amqp::ReplyCode::precondition_failed ||
-            error.code == amqp::ReplyCode::not_implemented);
-}
-
 /// Denies the close if the channel's deferred commands are dropped, because a client that has sent
 /// connection.close does not learn of the error.
 void deny_close_for_deferred(Sessions& sessions, const ChannelState& channel) {
@@ -71,20 +63,6 @@ void note_dropped_will(SessionState& session, const LaneCommand& dropped) {
 
 using amqp::AmqpError;
 using amqp::ReplyCode;
-
-void drop_removals(ChannelState& channel) {
-    std::erase_if(channel.deferred, [](const LaneCommand& command) {
-        const auto* const perform = std::get_if<Perform>(&command);
-        // The end of a new consumer would delete an auto-delete queue.
-        if (!perform) return std::holds_alternative<Consume>(command);
-        const amqp::Method& method = *perform->method;
-        return std::holds_alternative<amqp::QueueDelete>(method) ||
-               std::holds_alternative<amqp::QueuePurge>(method) ||
-               std::holds_alternative<amqp::QueueUnbind>(method) ||
-               std::holds_alternative<amqp::ExchangeDelete>(method) ||
-               std::holds_alternative<amqp::ExchangeUnbind>(method);
-    });
-}
 
 Sessions::Sessions(CoreContext& core, std::size_t lanes, SessionListener& listener)
     : core_(core), listener_(listener), sessions_(lanes + 1) {
@@ -224,13 +202,8 @@ void Sessions::keep_will(ChannelState& failed) {
 
 void Sessions::fail(ChannelState& channel, AmqpError error) {
     if (channel.session->access && channel.session->access->lacks_answer()) return;
-    SessionState& session = *channel.session;
-    // A client whose close waits for the deletion would miss the error, so the publishes and acks
-    // behind it still run. After other errors they must not, because their queue may be missing.
-    if (is_failed_condition(error) && !channel.waiting && session.stats->awaits_close_ok &&
-        closes_.contains({ParkReason::queue, session.number}))
-        return drop_removals(channel);
     if (!error.closes_connection()) return fail_channel(channel, std::move(error));
+    SessionState& session = *channel.session;
     session.closing = true;
     core_.effects(session.lane).push_back(SessionFailed{session.id, std::move(error)});
 }

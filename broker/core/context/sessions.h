@@ -19,10 +19,6 @@ namespace lvt::broker {
 inline constexpr const char* kPublishesInDoubt = "published messages may not have been stored";
 inline constexpr const char* kAcksInDoubt = "acknowledged messages may be delivered again";
 
-/// Drops the channel's deferred deletions, purges, unbinds and new consumers, because a method
-/// before them has failed. A script may rely on that method's condition to guard them.
-void drop_removals(ChannelState& channel);
-
 class SessionListener {
 public:
     /// Executes the command now.

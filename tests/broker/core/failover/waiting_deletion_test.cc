@@ -99,17 +99,6 @@ TEST_P(WaitingDeletionTest, ARefusalThatOnlyACloseAwaitsDropsNoPublish) {
     expect_result();
 }
 
-TEST_P(WaitingDeletionTest, ARefusalAfterAWaitAtTheLeaderDropsNoPublish) {
-    begin_handover();
-    delete_publish_and_close(client);
-    pass(10);
-    publish_numbers(home, "work", 0, 1);
-    pass(2000);
-    client.expect<amqp::ConnectionCloseOk>();
-    EXPECT_TRUE(exists());
-    expect_result();
-}
-
 TEST_P(WaitingDeletionTest, AForwardedRefusalGuardsTheRemovalsBehindIt) {
     publish_numbers(home, "work", 0, 1);
     publish_numbers(home, "results", 0, 1);
@@ -123,7 +112,7 @@ TEST_P(WaitingDeletionTest, AForwardedRefusalGuardsTheRemovalsBehindIt) {
     EXPECT_EQ(rest("results").size(), 2U);
 }
 
-TEST_P(WaitingDeletionTest, ALocalRefusalGuardsTheRemovalsBehindIt) {
+TEST_P(WaitingDeletionTest, ARefusalAfterAWaitAtTheLeaderFailsTheChannelAndTheClose) {
     publish_numbers(home, "results", 0, 1);
     pass(100);
     begin_handover();
@@ -131,8 +120,9 @@ TEST_P(WaitingDeletionTest, ALocalRefusalGuardsTheRemovalsBehindIt) {
     pass(10);
     publish_numbers(home, "work", 0, 1);
     pass(2000);
-    client.expect<amqp::ConnectionCloseOk>();
-    EXPECT_EQ(rest("results").size(), 2U);
+    EXPECT_EQ(client.expect<amqp::ChannelClose>().reply_code, 406);
+    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
+    EXPECT_EQ(rest("results"), numbers(0, 1));
 }
 
 TEST_P(WaitingDeletionTest, ARefusalFailsItsChannelIfTheCloseWaitsForADeclaration) {
@@ -153,17 +143,6 @@ TEST_P(WaitingDeletionTest, ACloseFailsIfAChannelErrorDropsAPublishMeanwhile) {
     client.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true, .no_wait = true});
     client.send(1, amqp::QueueDeclare{.queue = "missing", .passive = true, .no_wait = true});
     client.publish(1, "", "results", "done");
-    client.send(0, amqp::ConnectionClose{});
-    pass(2000);
-    EXPECT_EQ(client.expect<amqp::ChannelClose>().reply_code, 404);
-    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
-}
-
-TEST_P(WaitingDeletionTest, APurgeOfAMissingQueueFailsItsChannelWhileACloseWaits) {
-    begin_handover();
-    client.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true, .no_wait = true});
-    client.send(1, amqp::QueuePurge{.queue = "missing", .no_wait = true});
-    client.publish(1, "", "missing", "done");
     client.send(0, amqp::ConnectionClose{});
     pass(2000);
     EXPECT_EQ(client.expect<amqp::ChannelClose>().reply_code, 404);
