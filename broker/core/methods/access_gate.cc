@@ -1,7 +1,5 @@
 #include "broker/core/methods/access_gate.h"
 
-#include "broker/core/remote/leader_wait.h"
-
 #include <algorithm>
 
 namespace lvt::broker {
@@ -26,23 +24,38 @@ bool changes_topology(const amqp::Method& method) {
     return id == amqp::QueueDeclare::kClassId || id == amqp::ExchangeDeclare::kClassId;
 }
 
+bool empties_queue(const LaneCommand& command) {
+    const auto* const perform = std::get_if<Perform>(&command);
+    return perform && (std::holds_alternative<amqp::QueuePurge>(*perform->method) ||
+                       std::holds_alternative<amqp::QueueDelete>(*perform->method));
+}
+
+/// Returns true if an AMQP client has gone before its purge or deletion is done. If its close
+/// waited, that method would take the messages of the next program.
+bool has_abandoned_removal(const SessionState& session) {
+    if (session.protocol != kAmqpProtocol || session.stats->awaits_close_ok) return false;
+    return std::ranges::any_of(session.channels, [](const auto& one) {
+        const RemoteChannel* const remote = one.second->remote.get();
+        return (remote && remote->asked && remote->again && empties_queue(*remote->again)) ||
+               std::ranges::any_of(one.second->deferred, empties_queue);
+    });
+}
+
 /// Returns true if a close would drop a command. It cannot wait for the permission of a command that
 /// it finds behind an unanswered method.
-bool must_delay_close(const Topology& topology, const SessionState& session) {
-    const auto has_unchecked = [&](const auto& one) {
+bool must_delay_close(const SessionState& session) {
+    const auto has_unchecked = [](const auto& one) {
         const ChannelState& channel = *one.second;
-        // Once the client has gone, a late removal would take the messages of the next program.
-        const bool awaits_methods =
-            session.stats->awaits_close_ok || !has_removal(topology, channel);
         return channel.parked != ParkReason::alarm &&
-               std::ranges::any_of(channel.deferred, [&](const LaneCommand& command) {
+               std::ranges::any_of(channel.deferred, [](const LaneCommand& command) {
                    const auto* const perform = std::get_if<Perform>(&command);
-                   return perform ? awaits_methods && changes_topology(*perform->method)
+                   return perform ? changes_topology(*perform->method)
                                   : std::holds_alternative<Publish>(command);
                });
     };
-    return !session.closing && (session.access->before_vhost.size() > 1 || awaits_access(session) ||
-                                std::ranges::any_of(session.channels, has_unchecked));
+    if (session.closing) return false;
+    if (session.access->before_vhost.size() > 1 || awaits_access(session)) return true;
+    return std::ranges::any_of(session.channels, has_unchecked) && !has_abandoned_removal(session);
 }
 
 }  // namespace
@@ -93,7 +106,7 @@ void AccessGate::on_deferred(ChannelState& channel) {
 bool AccessGate::wait_with_close(LaneIndex lane, CloseSession& command) {
     SessionState* const session = sessions_.find(lane, command.session);
     if (!session || !session->access) return false;
-    if (must_delay_close(core_.topology, *session) && !core_.stopping) {
+    if (must_delay_close(*session) && !core_.stopping) {
         sessions_.park_close(*session, std::move(command), ParkReason::access);
         return true;
     }
@@ -131,7 +144,7 @@ void AccessGate::on_answer(const AccessCheck& check, AccessAnswer answer) {
 void AccessGate::resume_closes() {
     sessions_.resume_closes(ParkReason::access, [this](const ParkedClose& close) {
         const SessionState* const session = sessions_.find(close.lane, close.command.session);
-        return !session || !session->access || !must_delay_close(core_.topology, *session);
+        return !session || !session->access || !must_delay_close(*session);
     });
 }
 

@@ -18,8 +18,8 @@ constexpr Milliseconds kDeletionRetry{50};
 /// consumers.
 constexpr Milliseconds kRemovalTimeout{5000};
 
-}  // namespace
-
+/// Returns true if the channel waits for a queue or its leader, and has yet to delete or purge a
+/// queue with no-wait.
 bool has_removal(const Topology& topology, const ChannelState& channel) {
     const auto is_removal = [](const LaneCommand& command) {
         const auto* const perform = std::get_if<Perform>(&command);
@@ -37,6 +37,8 @@ bool has_removal(const Topology& topology, const ChannelState& channel) {
     return (asks || channel.parked == ParkReason::queue || channel.parked == ParkReason::leader) &&
            std::ranges::any_of(channel.deferred, is_removal);
 }
+
+}  // namespace
 
 bool LeaderWait::return_to_origin(const ChannelState& channel) {
     return sessions_.is_forwarded(*channel.session) && forwarded_sessions_.send_not_leader(channel);

@@ -15,10 +15,6 @@ class Peers;
 class PublishRetries;
 class Sessions;
 
-/// Returns true if the channel waits for a queue or its leader, and has yet to delete or purge a
-/// queue with no-wait.
-bool has_removal(const Topology& topology, const ChannelState& channel);
-
 class LeaderWait {
 public:
     LeaderWait(

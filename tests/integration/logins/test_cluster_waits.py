@@ -85,7 +85,7 @@ class Waits(KitCase):
         self.fill(1, b"job")
         script = self.raw("bob", "pw-bob")
         self.lose_majority()
-        script.send(2 * Method(1, Queue.Purge(queue="jobs", nowait=True)).marshal())
+        script.send(Method(1, Queue.Purge(queue="jobs")).marshal())
         eventually(lambda: self.service.count("resource"))
         script.socket.shutdown(socket.SHUT_WR)
         self.assertEqual(b"", script.socket.recv(1))
