@@ -62,7 +62,7 @@ bool Will::publish(Context& context, Inbox& inbox) const {
 }
 
 void Will::check_again(Context& context) const {
-    if (is_published || will_.delay_s == 0) return;
+    if (will_.delay_s == 0) return;
     Bytes key(ShortText::key_of(will_.topic, context.config)->view());
     context.link.perform(
         refused_publish(

@@ -194,6 +194,13 @@ class DelayedWillsInCluster(ClosesCase):
         self.restart()
         self.await_will()
 
+    def test_the_will_is_dropped_if_all_permissions_were_withdrawn(self):
+        client = self.device(will_delay_s=1)
+        self.service.answer = lambda kind, fields: "deny"
+        client.close()
+        eventually(lambda: self.get("/mqtt/clients/%2F/device")["will"] is None)
+        self.assertEqual([0, 0], self.depths())
+
     def test_the_will_survives_a_forbidden_publish(self):
         self.end_after_forbidden_publish(self.device(will_delay_s=1))
         self.await_will()
