@@ -35,10 +35,14 @@ bool may_have_dependents(const LaneCommand& command) {
 }
 
 /// The commands behind a method that has lacked a permission may depend on it, as on a declaration.
+/// A publish that gets no reply still runs, because its queue may exist.
 void drop_dependents(ChannelState& channel) {
-    std::erase_if(channel.deferred, [](const LaneCommand& command) {
+    const bool keeps_publishes =
+        channel.session->protocol == kAmqpProtocol && channel.mode == ChannelMode::plain;
+    std::erase_if(channel.deferred, [&](const LaneCommand& command) {
         const auto* const publish = std::get_if<Publish>(&command);
-        return publish ? !publish->is_will : !std::holds_alternative<CloseChannel>(command);
+        if (publish) return !publish->is_will && !keeps_publishes;
+        return !std::holds_alternative<CloseChannel>(command);
     });
 }
 
