@@ -52,6 +52,12 @@ ByteView take_verdict_word(ByteView& rest) {
     return word;
 }
 
+/// A service that works may refuse with any status but those that tell of an outage.
+ServiceReply unknown_reply(long status, Bytes reason) {
+    const bool is_outage = status >= 500 || status == 408 || status == 429;
+    return {.reason = std::move(reason), .may_be_refusal = !is_outage};
+}
+
 class HttpServiceConnection final : public ServiceConnection {
 public:
     explicit HttpServiceConnection(std::shared_ptr<const HttpServiceSettings> settings)
@@ -135,7 +141,8 @@ ServiceReply read_http_verdict(const WebAnswer& answer, const Account* claimed) 
     if (answer.status == 401 || answer.status == 403)
         return {Verdict::deny, fmt::format("the service replied with status {}", answer.status)};
     if (answer.status != 200 && answer.status != 201)
-        return {Verdict::error, fmt::format("the service replied with status {}", answer.status)};
+        return unknown_reply(
+            answer.status, fmt::format("the service replied with status {}", answer.status));
     ByteView rest = trimmed(answer.body, kVerdictBlanks);
     const std::string word = lower_case(take_verdict_word(rest));
     if (word == "deny") {
@@ -145,7 +152,7 @@ ServiceReply read_http_verdict(const WebAnswer& answer, const Account* claimed) 
         return {Verdict::deny, fmt::format("denied by the service: {}", rest)};
     }
     if (word != "allow" || (!claimed && !rest.empty()))
-        return {Verdict::error, "the service replied neither 'allow' nor 'deny'"};
+        return unknown_reply(answer.status, "the service replied neither 'allow' nor 'deny'");
     ServiceReply reply{Verdict::allow};
     if (claimed) reply.account.user = claimed->user;
     while (!rest.empty()) reply.account.tags.push_back(lower_case(take_verdict_word(rest)));

@@ -217,6 +217,10 @@ ServiceReply ServiceBackend::conclude(
         log_.write(
             LogLevel::error, fmt::format("login backend {} failed: {}", name(), failure_), now());
         if (&requests != &permissions_) return reply;
+        if (reply.may_be_refusal) {
+            requests.cache.erase(request.key);
+            return reply;
+        }
         // The next check of a grant comes a lifetime later, and may then wait and run.
         if (now() - request.sent_at >= kSlowFailure)
             hangs_until_ = now() + cache_.lifetime + 2 * service_.timeout;

@@ -45,6 +45,8 @@ struct ServiceReply {
     Account account = {};
     /// The service has not been asked, so the reply does not show that it works.
     bool is_local = false;
+    /// The `error` may be a refusal in an unknown form, so no earlier grant outlasts it.
+    bool may_be_refusal = false;
 };
 
 /// Its functions block, and run on a worker's thread.

@@ -125,6 +125,16 @@ class Outage(LoginCase):
         with self.assertRaisesRegex(pika.exceptions.ChannelClosedByBroker, "user 'bob'.\\)"):
             self.publish_until(channel, lambda: False)
 
+    def test_a_grant_ends_with_a_refusal_in_an_unknown_form(self):
+        connection = self.publisher().connection
+        for reply in ((404, ""), (200, "denied")):
+            self.service.answer = usual_answer
+            channel = connection.channel()
+            channel.queue_declare("jobs")
+            self.service.answer = lambda kind, fields, reply=reply: reply
+            with self.assertRaisesRegex(pika.exceptions.ChannelClosedByBroker, "returned an error"):
+                channel.queue_declare("jobs")
+
     def test_a_grant_is_checked_again_once_the_service_answers(self):
         channel = self.publisher()
         self.fail_requests("resource")
