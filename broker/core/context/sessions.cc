@@ -35,10 +35,12 @@ bool may_have_dependents(const LaneCommand& command) {
 }
 
 /// The commands behind a method that has lacked a permission may depend on it, as on a declaration.
-/// A publish that gets no reply still runs, because its queue may exist.
-void drop_dependents(ChannelState& channel) {
-    const bool keeps_publishes =
-        channel.session->protocol == kAmqpProtocol && channel.mode == ChannelMode::plain;
+/// A publish still runs, because its queue may exist, unless its client could get a confirm.
+void drop_dependents(ChannelState& channel, bool is_stopping) {
+    const SessionState& session = *channel.session;
+    const bool may_confirm =
+        channel.mode != ChannelMode::plain && (is_stopping || session.stats->awaits_close_ok);
+    const bool keeps_publishes = session.protocol == kAmqpProtocol && !may_confirm;
     std::erase_if(channel.deferred, [&](const LaneCommand& command) {
         const auto* const publish = std::get_if<Publish>(&command);
         if (publish) return !publish->is_will && !keeps_publishes;
@@ -156,7 +158,7 @@ void Sessions::drain_deferred(SessionState& session, ChannelId id) {
             if (is_publish && std::get<Publish>(channel->deferred.front()).is_will)
                 session.close_denial = SessionClosed::kWillDropped;
             channel->deferred.pop_front();
-            if (is_unchecked) drop_dependents(*channel);
+            if (is_unchecked) drop_dependents(*channel, core_.stopping);
             if (is_publish) drop_table_writes(*channel);
             if (is_publish && !std::exchange(has_dropped_publish, true)) drop_settles(*channel);
             channel->parked = ParkReason::none;
