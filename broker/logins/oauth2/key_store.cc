@@ -29,7 +29,10 @@ bool KeyStore::has_key_set() const {
 }
 
 void KeyStore::prefetch() {
-    if (has_key_set() && provider_.keys.empty() && !is_fetching_) start_fetch();
+    if (!has_key_set() || !provider_.keys.empty() || is_fetching_) return;
+    start_fetch();
+    // This fetch may hang although the provider is back, so the first login starts its own.
+    is_fetching_ = false;
 }
 
 void KeyStore::find(const Bytes& key_id, std::size_t token_bytes, Found found) {
@@ -60,11 +63,18 @@ bool KeyStore::start_fetch(const Bytes& key_id) {
     if (rate_limit_at_ - now > (burst - 1) * kFetchInterval) return false;
     rate_limit_at_ = std::max(rate_limit_at_, now) + kFetchInterval;
     is_fetching_ = true;
+    ++fetch_number_;
     if (provider_.discovery_url.empty())
         fetch_key_set(provider_.jwks_uri);
     else
-        fetch_(provider_.discovery_url, [this](auto body) { on_discovery(std::move(body)); });
+        get(provider_.discovery_url, [this](auto body) { on_discovery(std::move(body)); });
     return true;
+}
+
+void KeyStore::get(const std::string& url, std::function<void(Result<Bytes>)> done) {
+    fetch_(url, [this, number = fetch_number_, done = std::move(done)](Result<Bytes> body) {
+        if (number == fetch_number_) done(std::move(body));
+    });
 }
 
 void KeyStore::on_discovery(Result<Bytes> body) {
@@ -87,7 +97,7 @@ void KeyStore::on_discovery(Result<Bytes> body) {
 }
 
 void KeyStore::fetch_key_set(const std::string& url) {
-    fetch_(url, [this, shown = log_text(without_passwords(url))](const Result<Bytes>& body) {
+    get(url, [this, shown = log_text(without_passwords(url))](const Result<Bytes>& body) {
         Result<SigningKeys> keys = body.has_value() ? parse_key_set(*body) : body.error();
         if (keys.has_value()) return finish_fetch(std::move(keys));
         finish_fetch(Error{ErrorKind::io, fmt::format("{}: {}", shown, keys.error().message)});

@@ -55,6 +55,8 @@ private:
     /// Returns false if the rate limit forbids it. A key that an earlier fetch has not found does
     /// not get the last fetch of a burst, so that stale tokens cannot delay a rotation.
     bool start_fetch(const Bytes& key_id = {});
+    /// Ignores the response if another fetch has started meanwhile.
+    void get(const std::string& url, std::function<void(Result<Bytes>)> done);
     void on_discovery(Result<Bytes> body);
     void fetch_key_set(const std::string& url);
     void finish_fetch(Result<SigningKeys> keys);
@@ -71,7 +73,9 @@ private:
     /// These two times are monotonic. Each fetch moves the second one ahead by kFetchInterval.
     Milliseconds fetched_at_{0};
     Milliseconds rate_limit_at_{0};
+    /// A fetch that logins can wait for is running.
     bool is_fetching_ = false;
+    std::uint64_t fetch_number_ = 0;
     std::string failure_;
     Milliseconds failed_at_{0};
     /// This has the hashes of some key IDs that a fetch has not found.

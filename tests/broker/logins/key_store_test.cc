@@ -55,6 +55,25 @@ TEST_F(KeyStoreTest, LoginsShareOneFetch) {
     EXPECT_TRUE(fetches_.empty());
 }
 
+TEST_F(KeyStoreTest, UsesTheKeysOfThePrefetch) {
+    store_.prefetch();
+    publish("a");
+    find("a");
+    EXPECT_EQ(results_, std::vector<Bytes>{"found"});
+    EXPECT_TRUE(fetches_.empty());
+}
+
+TEST_F(KeyStoreTest, ALoginDoesNotWaitForAPrefetchThatHangs) {
+    store_.prefetch();
+    find("a");
+    ASSERT_EQ(fetches_.size(), 2U);
+    std::swap(fetches_.front(), fetches_.back());
+    publish("a");
+    EXPECT_EQ(results_, std::vector<Bytes>{"found"});
+    reply(Error{ErrorKind::io, "timed out"});
+    EXPECT_EQ(store_.failure(), "");
+}
+
 TEST_F(KeyStoreTest, FetchesAgainForAKeyThatIsNewerThanTheFetch) {
     find("a");
     find("b");
