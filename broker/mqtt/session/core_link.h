@@ -13,8 +13,11 @@ inline constexpr ChannelId kPublishChannel{1};
 inline constexpr ChannelId kTopologyChannel{2};
 /// It has the consumers, and writes the state of a session together with their acks.
 inline constexpr ChannelId kConsumeChannel{3};
-/// It checks the permission for a delayed will when the connection ends.
+/// It checks the permission for a will when the connection ends.
 inline constexpr ChannelId kWillChannel{4};
+/// It deletes the queue of an abandoned group. That can wait for another node, and a change of
+/// subscriptions behind it could then reach the queues of the client's next connection.
+inline constexpr ChannelId kGroupChannel{5};
 
 class CoreLink {
 public:
@@ -44,9 +47,11 @@ public:
     /// Returns the number of ready messages in the last queue.declare-ok.
     std::uint32_t declared_messages() const { return declared_messages_; }
 
-    /// Closes kTopologyChannel, whose memory an idle client should not hold.
-    void close_idle_channel() {
-        if (!requests_.empty() || !core_.is_open(kTopologyChannel)) return;
+    /// Closes the channels whose memory an idle client should not hold.
+    void close_idle_channels() {
+        if (!requests_.empty()) return;
+        if (core_.is_open(kGroupChannel)) core_.close_channel(kGroupChannel);
+        if (!core_.is_open(kTopologyChannel)) return;
         core_.close_channel(kTopologyChannel);
         requests_.shrink_to_fit();
     }

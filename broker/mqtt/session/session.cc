@@ -141,18 +141,12 @@ void Session::handle(const AckPacket& packet) {
 }
 
 void Session::handle(SubscribePacket& packet) {
-    // A change could take effect only when the next connection has the session's queues.
-    if (evicted_at_) return;
     // A bridge must not get back what it has forwarded, and passes the retain flag on.
     for (SubscribePacket::Entry& entry : packet.entries) {
         if (!is_bridge_ || entry.filter.starts_with("$share/")) continue;
         entry.options.no_local = entry.options.retain_as_published = true;
     }
     queues_.subscribe(packet);
-}
-
-void Session::handle(const UnsubscribePacket& packet) {
-    if (!evicted_at_) queues_.unsubscribe(packet);
 }
 
 void Session::handle(const PingPacket& /*packet*/) { context_.answer(kPingResponse); }
@@ -221,7 +215,7 @@ void Session::on_notice(Notice notice) {
         case Notice::evicted:
             if (!evicted_at_) evicted_at_ = context_.now.monotonic;
             if (state_ != State::running || !queues_.stop_ending_groups()) return evict();
-            // The input behind the UNSUBSCRIBE may have publishes and a DISCONNECT.
+            // The input behind the UNSUBSCRIBE is still handled, and may end with a DISCONNECT.
             context_.deadline = context_.now.monotonic + kEvictionDelay;
             return;
         case Notice::will_stored:
@@ -295,7 +289,7 @@ void Session::flush() {
         outbox_.send();
         if (!next_search_ && outbox_.awaits_earlier())
             next_search_ = context_.now.monotonic + kSearchInterval;
-        context_.link.close_idle_channel();
+        context_.link.close_idle_channels();
     }
 }
 

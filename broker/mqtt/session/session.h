@@ -90,7 +90,7 @@ private:
     void handle(PublishPacket& packet) { inbox_.on_publish(packet); }
     void handle(const AckPacket& packet);
     void handle(SubscribePacket& packet);
-    void handle(const UnsubscribePacket& packet);
+    void handle(const UnsubscribePacket& packet) { queues_.unsubscribe(packet); }
     void handle(const PingPacket& packet);
     void handle(const DisconnectPacket& packet);
     void apply(const Confirm& confirm);

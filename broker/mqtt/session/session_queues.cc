@@ -235,9 +235,10 @@ void SessionQueues::on_group(bool is_abandoned) {
     change_->left_groups.pop_back();
     if (!is_abandoned) return finish_change();
     // The deletion fails while a clean session is a member.
-    context_.link.perform(std::move(remove), [this](const amqp::AmqpError* /*in_use*/) {
+    const Done go_on = [this](const amqp::AmqpError* /*in_use*/) {
         if (ends_groups_) finish_change();
-    });
+    };
+    context_.link.perform(std::move(remove), go_on, kGroupChannel);
 }
 
 bool SessionQueues::stop_ending_groups() {

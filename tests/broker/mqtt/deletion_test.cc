@@ -16,8 +16,9 @@ class LeavingMember final : public SimDevice {
 public:
     LeavingMember() : SimDevice("member", false) {}
 
-    void leave() {
+    void leave(ByteView next_packet = {}) {
         send("\xA2\x0E\0\2\0\x0A$share/g/t"sv);
+        send(next_packet);
         send("\x30\x08\0\3outbye"sv);
         send("\xE0\0"sv);
     }
@@ -136,6 +137,23 @@ TEST_P(MqttDeletionTest, ATakeoverLetsASessionFinishTheInputBehindTheDeletionOfI
     for (int round = 0; round < 4; ++round) run(successor, GetParam());
     EXPECT_TRUE(successor.is_subscribed);
     EXPECT_EQ(observer.take_bodies(), std::vector<Bytes>{"bye"});
+}
+
+TEST_P(MqttDeletionTest, ATakeoverKeepsASubscriptionBehindTheDeletionOfAGroup) {
+    subscribe_and_leave("first");
+    LeavingMember member;
+    run(member);
+    cluster_.hold_metadata(0, true);
+    member.leave("\x82\x08\0\3\0\3new\1"sv);
+    run(member);
+    SimReceiver successor("member", false, "topic");
+    run(successor, GetParam());
+    cluster_.hold_metadata(0, false);
+    for (int round = 0; round < 4; ++round) run(successor, GetParam());
+    ASSERT_TRUE(successor.is_subscribed);
+    cluster_.client(0).publish(1, "amq.topic", "new", "job");
+    run(successor, GetParam());
+    EXPECT_EQ(successor.payloads["new"], std::vector<Bytes>{"job"});
 }
 
 }  // namespace
