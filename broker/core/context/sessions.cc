@@ -4,6 +4,7 @@
 #include "broker/core/context/access_waits.h"
 #include "broker/core/context/client_sizes.h"
 #include "broker/core/context/session_events.h"
+#include "broker/core/context/waiting_methods.h"
 
 #include <algorithm>
 
@@ -23,15 +24,15 @@ void drop_table_writes(ChannelState& channel) {
 /// The acks and commits behind a dropped publish would remove a job whose result is lost.
 void drop_settles(ChannelState& channel) {
     std::erase_if(channel.deferred, [](const LaneCommand& command) {
-        const auto* const perform = std::get_if<Perform>(&command);
-        return perform ? std::holds_alternative<amqp::TxCommit>(*perform->method)
-                       : std::holds_alternative<Settle>(command);
+        return method_as<amqp::TxCommit>(command) || std::holds_alternative<Settle>(command);
     });
 }
 
+/// A later command may need the result of a method, or rely on the condition of a deletion.
 bool may_have_dependents(const LaneCommand& command) {
-    const auto* const perform = std::get_if<Perform>(&command);
-    return perform && !std::holds_alternative<amqp::BasicGet>(*perform->method);
+    if (const auto* const deletion = method_as<amqp::QueueDelete>(command))
+        return deletion->if_empty || deletion->if_unused;
+    return !method_as<amqp::QueuePurge>(command);
 }
 
 /// The commands behind a method that has lacked a permission may depend on it, as on a declaration.
@@ -151,14 +152,17 @@ void Sessions::drain_deferred(SessionState& session, ChannelId id) {
             }
             // A command that would wait again, such as a basic.get, is dropped.
             if (!channel || channel->deferred.size() < before) continue;
-            const bool is_publish = std::holds_alternative<Publish>(channel->deferred.front());
+            const LaneCommand& dropped = channel->deferred.front();
+            const bool is_publish = std::holds_alternative<Publish>(dropped);
             const bool is_unchecked = channel->parked == ParkReason::access &&
-                                      may_have_dependents(channel->deferred.front());
+                                      std::holds_alternative<Perform>(dropped) &&
+                                      !method_as<amqp::BasicGet>(dropped);
+            const bool has_dependents = is_unchecked && may_have_dependents(dropped);
             if (is_publish || is_unchecked) deny_close(key_of(*channel), kPublishesInDoubt);
-            if (is_publish && std::get<Publish>(channel->deferred.front()).is_will)
+            if (is_publish && std::get<Publish>(dropped).is_will)
                 session.close_denial = SessionClosed::kWillDropped;
             channel->deferred.pop_front();
-            if (is_unchecked) drop_dependents(*channel, core_.stopping);
+            if (has_dependents) drop_dependents(*channel, core_.stopping);
             if (is_publish) drop_table_writes(*channel);
             if (is_publish && !std::exchange(has_dropped_publish, true)) drop_settles(*channel);
             channel->parked = ParkReason::none;

@@ -1,5 +1,7 @@
 #include "broker/core/methods/access_gate.h"
 
+#include "broker/core/context/waiting_methods.h"
+
 #include <algorithm>
 
 namespace lvt::broker {
@@ -22,23 +24,6 @@ bool changes_topology(const amqp::Method& method) {
     const auto id =
         std::visit([](const auto& one) { return std::decay_t<decltype(one)>::kClassId; }, method);
     return id == amqp::QueueDeclare::kClassId || id == amqp::ExchangeDeclare::kClassId;
-}
-
-bool empties_queue(const LaneCommand& command) {
-    const auto* const perform = std::get_if<Perform>(&command);
-    return perform && (std::holds_alternative<amqp::QueuePurge>(*perform->method) ||
-                       std::holds_alternative<amqp::QueueDelete>(*perform->method));
-}
-
-/// Returns true if an AMQP client has gone before its purge or deletion is done. If its close
-/// waited, that method would take the messages of the next program.
-bool has_abandoned_removal(const SessionState& session) {
-    if (session.protocol != kAmqpProtocol || session.stats->awaits_close_ok) return false;
-    return std::ranges::any_of(session.channels, [](const auto& one) {
-        const RemoteChannel* const remote = one.second->remote.get();
-        return (remote && remote->asked && remote->again && empties_queue(*remote->again)) ||
-               std::ranges::any_of(one.second->deferred, empties_queue);
-    });
 }
 
 /// Returns true if a close would drop a command. It cannot wait for the permission of a command that

@@ -249,7 +249,7 @@ void Transactions::commit(ChannelState& channel) {
     if (core_.clustered() && !transaction.answers)
         transaction.answers = std::make_shared<RemoteWait>();
     if (!transaction.under_way && channel.session->vhost) {
-        // This is the second half of commit_publishes_first(). A close does not wait for answers.
+        // This is the second half of commit_publishes_first(), or a close has stopped waiting.
         const RemoteWaitPtr& answers = transaction.answers;
         const bool has_acks = !transaction.settles.empty();
         if (has_acks && answers && (answers->refused || answers->then)) return refuse(channel);

@@ -2,6 +2,7 @@
 
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
+#include "broker/core/context/waiting_methods.h"
 #include "broker/core/remote/forwarded_sessions.h"
 #include "broker/core/remote/publish_retries.h"
 
@@ -14,19 +15,16 @@ namespace {
 /// The interval between two checks of the waiting channels.
 constexpr Milliseconds kLeaderCheckInterval{250};
 constexpr Milliseconds kDeletionRetry{50};
-/// A close waits this long for a deletion or purge. That covers an election and the wait for
-/// consumers.
-constexpr Milliseconds kRemovalTimeout{5000};
+/// A close waits this long for a deletion, purge or commit. That covers an election and the wait
+/// for consumers.
+constexpr Milliseconds kMethodTimeout{5000};
 
 /// Returns true if the channel waits for a queue or its leader, and has yet to delete or purge a
 /// queue with no-wait.
 bool has_removal(const Topology& topology, const ChannelState& channel) {
     const auto is_removal = [](const LaneCommand& command) {
-        const auto* const perform = std::get_if<Perform>(&command);
-        if (!perform) return false;
-        if (const auto* const purge = std::get_if<amqp::QueuePurge>(perform->method.get()))
-            return purge->no_wait;
-        const auto* const deletion = std::get_if<amqp::QueueDelete>(perform->method.get());
+        if (const auto* const purge = method_as<amqp::QueuePurge>(command)) return purge->no_wait;
+        const auto* const deletion = method_as<amqp::QueueDelete>(command);
         return deletion && deletion->no_wait;
     };
     const RemoteChannel* const remote = channel.remote.get();
@@ -36,6 +34,18 @@ bool has_removal(const Topology& topology, const ChannelState& channel) {
     if (asks && remote->again && is_removal(*remote->again)) return true;
     return (asks || channel.parked == ParkReason::queue || channel.parked == ParkReason::leader) &&
            std::ranges::any_of(channel.deferred, is_removal);
+}
+
+/// Returns true if the channel waits for an answer, and has yet to commit acks. A commit may apply
+/// them only when other nodes have stored its publishes.
+bool has_uncommitted_acks(const ChannelState& channel) {
+    if (channel.parked != ParkReason::none && channel.parked != ParkReason::queue) return false;
+    bool has_acks = !channel.transaction.settles.empty();
+    for (const LaneCommand& command : channel.deferred) {
+        has_acks |= std::holds_alternative<Settle>(command);
+        if (has_acks && method_as<amqp::TxCommit>(command)) return true;
+    }
+    return false;
 }
 
 }  // namespace
@@ -81,34 +91,34 @@ bool LeaderWait::wait_with_commit(ChannelState& channel) {
     return true;
 }
 
-bool LeaderWait::has_pending_removal(const SessionState& session) const {
-    // Once the client has gone, a late removal would take the messages of the next program.
-    if (!session.stats->awaits_close_ok) return false;
+bool LeaderWait::has_pending_method(const SessionState& session) const {
     if (core_.stopping || session.closing || !peers_.reaches_majority()) return false;
-    return std::ranges::any_of(session.channels, [this](const auto& one) {
-        return has_removal(core_.topology, *one.second);
+    if (has_abandoned_removal(session)) return false;
+    return std::ranges::any_of(session.channels, [&](const auto& one) {
+        return (session.stats->awaits_close_ok && has_removal(core_.topology, *one.second)) ||
+               (core_.clustered() && has_uncommitted_acks(*one.second));
     });
 }
 
 std::optional<Milliseconds> LeaderWait::next_close_deadline() const {
     const std::optional<Milliseconds> since = sessions_.oldest_close(ParkReason::queue);
-    return since ? std::optional(*since + kRemovalTimeout) : std::nullopt;
+    return since ? std::optional(*since + kMethodTimeout) : std::nullopt;
 }
 
 void LeaderWait::resume_closes() {
     sessions_.resume_closes(ParkReason::queue, [this](const ParkedClose& close) {
         const SessionState* const session = sessions_.find(close.lane, close.command.session);
-        return !session || !has_pending_removal(*session);
+        return !session || !has_pending_method(*session);
     });
     sessions_.at_once([this] {
         sessions_.resume_closes(ParkReason::queue, [this](const ParkedClose& close) {
-            return close.since + kRemovalTimeout <= core_.now.monotonic;
+            return close.since + kMethodTimeout <= core_.now.monotonic;
         });
     });
 }
 
 bool LeaderWait::wait_with_close(SessionState& session, CloseSession& command) {
-    if (!sessions_.is_draining() && has_pending_removal(session)) {
+    if (!sessions_.is_draining() && has_pending_method(session)) {
         sessions_.park_close(session, std::move(command), ParkReason::queue);
         return true;
     }

@@ -35,10 +35,10 @@ public:
     bool wait(ChannelState& channel, const Route& route, Publish& command);
     /// Returns true, and parks tx.commit, if one of the transaction's queues has no leader.
     bool wait_with_commit(ChannelState& channel);
-    /// Returns true, and parks the close, if it would discard publishes that wait for a leader, or
-    /// a deletion or purge with no-wait whose client awaits close-ok.
+    /// Returns true, and parks the close, if it would discard publishes that wait for a leader,
+    /// the acks of a commit, or a deletion or purge with no-wait whose client awaits close-ok.
     bool wait_with_close(SessionState& session, CloseSession& command);
-    /// Runs the closes whose deletions and purges have ended, or have taken too long.
+    /// Runs the closes whose deletions, purges and commits have ended, or have taken too long.
     void resume_closes();
     std::optional<Milliseconds> next_close_deadline() const;
     /// Returns true if the channel is forwarded, and has its client's node run its method again.
@@ -60,8 +60,8 @@ public:
 private:
     /// `queue` is null if it has been deleted.
     bool takes_publishes(const QueueEntry* queue) const;
-    /// Returns true if the connection has a deletion or purge for which its close must wait.
-    bool has_pending_removal(const SessionState& session) const;
+    /// Returns true if the connection has a deletion, purge or commit for which its close must wait.
+    bool has_pending_method(const SessionState& session) const;
 
     CoreContext& core_;
     Sessions& sessions_;

@@ -134,6 +134,28 @@ class Closes(ClosesCase):
         self.end_after_blocked_publish(self.device(will_delay_s=0))
         eventually(lambda: self.channel.basic_get("results")[2] == b"will")
 
+    def test_a_forbidden_will_behind_a_blocked_publish_is_dropped(self):
+        client = self.device(will_delay_s=0)
+        self.service.answer = lambda kind, fields: "deny"
+        self.end_after_blocked_publish(client)
+        eventually(lambda: self.get("/mqtt/clients/%2F/device")["will"] is None)
+        self.assertEqual([0, 0], self.depths())
+
+    def test_an_exit_that_drops_a_purge_keeps_the_ack_behind_it(self):
+        self.channel.queue_declare("other", durable=True)
+        self.channel.basic_publish("", "jobs", b"job", PERSISTENT)
+        client = self.consumer()
+        client.read_delivery()
+        purges = [Queue.Purge(queue=name, nowait=True) for name in ("results", "other")]
+        self.send_unanswered(
+            client, b"".join(Method(1, one).marshal() for one in (*purges, Basic.Ack(1))),
+            "resource")
+        client.socket.shutdown(socket.SHUT_WR)
+        self.assertRaises(ConnectionError, client.read_frame)
+        self.service.released.set()
+        eventually(lambda: len(self.get("/connections")) == 1)
+        self.assertEqual([0, 0], self.depths())
+
     def test_a_stop_that_drops_the_declaration_for_a_result_keeps_its_job(self):
         client = self.worker(1)
         # After this publish, the result needs no check of its own.

@@ -99,5 +99,64 @@ TEST_P(TransactionFailover, AJobStaysIfTheQueueOfItsResultHasNoRoomForTheId) {
     EXPECT_EQ(nodes.node(0).queue("q").messages_ready, 3u);
 }
 
+/// Node 0 has the jobs in "q", and node 2 has "results".
+class CommitBeforeClose : public FailoverTest {
+protected:
+    CommitBeforeClose() {
+        nodes.client(2).declare_queue(1, "results");
+        pass(300);
+        client.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+    }
+    /// Sends one transaction for each job, and awaits no commit-ok.
+    void finish_jobs(std::uint64_t count) {
+        for (std::uint64_t tag = 1; tag <= count; ++tag) ASSERT_TRUE(client.get(1, "q", false));
+        nodes.delay_groups(Milliseconds{20});
+        for (std::uint64_t tag = 1; tag <= count; ++tag) {
+            client.publish(1, "", "results", "done");
+            client.ack(1, tag);
+            client.send(1, amqp::TxCommit{});
+        }
+    }
+    void expect_depths(std::size_t jobs, std::size_t results) {
+        nodes.delay_groups(Milliseconds{0});
+        pass(1000);
+        EXPECT_EQ(rest().size(), jobs);
+        EXPECT_EQ(rest("results").size(), results);
+    }
+};
+
+INSTANTIATE_TEST_SUITE_P(Modes, CommitBeforeClose, remote_modes(), name_of_mode);
+
+TEST_P(CommitBeforeClose, ACloseWaitsForTheAcksOfAllCommits) {
+    finish_jobs(2);
+    client.send(0, amqp::ConnectionClose{});
+    pass(2000);
+    const std::vector<Received> replies = client.take_all();
+    ASSERT_FALSE(replies.empty());
+    EXPECT_TRUE(std::holds_alternative<amqp::ConnectionCloseOk>(replies.back().method));
+    expect_depths(1, 2);
+}
+
+TEST_P(CommitBeforeClose, TheAcksCountIfTheClientExits) {
+    finish_jobs(2);
+    nodes.run();
+    client.drop();
+    pass(2000);
+    expect_depths(1, 2);
+}
+
+TEST_P(CommitBeforeClose, APurgeOfAClientThatHasExitedDoesNotWaitForItsCommit) {
+    SimClient& next = nodes.client(1);
+    next.declare_queue(1, "next");
+    finish_jobs(1);
+    client.send(1, amqp::QueuePurge{.queue = "next", .no_wait = true});
+    nodes.run();
+    client.drop();
+    nodes.run();
+    next.publish(1, "", "next", "job");
+    pass(2000);
+    EXPECT_EQ(rest("next").size(), 1U);
+}
+
 }  // namespace
 }  // namespace lvt::broker
