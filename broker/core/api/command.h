@@ -121,6 +121,8 @@ struct OpenChannel {
     SessionId session;
     ChannelId channel;
     bool answer = false;
+    /// The broker briefly needs the channel to finish a client's work, so no limit refuses it.
+    bool is_exempt = false;
 };
 
 /// channel.close of the client, or an error that the lane found. Answer: ChannelClosed,
@@ -364,5 +366,12 @@ public:
 static_assert(sizeof(LaneCommand) <= 48);
 
 using CommandBatch = std::vector<LaneCommand>;
+
+/// Returns the command's method if it has this type, and otherwise null.
+template <class Method>
+const Method* method_as(const LaneCommand& command) {
+    const auto* const perform = std::get_if<Perform>(&command);
+    return perform ? std::get_if<Method>(perform->method.get()) : nullptr;
+}
 
 }  // namespace lvt::broker

@@ -4,7 +4,6 @@
 #include "broker/core/context/access_waits.h"
 #include "broker/core/context/client_sizes.h"
 #include "broker/core/context/session_events.h"
-#include "broker/core/context/waiting_methods.h"
 
 #include <algorithm>
 

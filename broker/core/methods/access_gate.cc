@@ -1,7 +1,5 @@
 #include "broker/core/methods/access_gate.h"
 
-#include "broker/core/context/waiting_methods.h"
-
 #include <algorithm>
 
 namespace lvt::broker {
@@ -24,6 +22,20 @@ bool changes_topology(const amqp::Method& method) {
     const auto id =
         std::visit([](const auto& one) { return std::decay_t<decltype(one)>::kClassId; }, method);
     return id == amqp::QueueDeclare::kClassId || id == amqp::ExchangeDeclare::kClassId;
+}
+
+/// Returns true if an AMQP client has gone before its purge or deletion is done. If its close
+/// waited, that method would take the messages of the next program.
+bool has_abandoned_removal(const SessionState& session) {
+    if (session.protocol != kAmqpProtocol || session.stats->awaits_close_ok) return false;
+    const auto is_removal = [](const LaneCommand& command) {
+        return method_as<amqp::QueuePurge>(command) || method_as<amqp::QueueDelete>(command);
+    };
+    return std::ranges::any_of(session.channels, [&](const auto& one) {
+        const RemoteChannel* const remote = one.second->remote.get();
+        return (remote && remote->asked && remote->again && is_removal(*remote->again)) ||
+               std::ranges::any_of(one.second->deferred, is_removal);
+    });
 }
 
 /// Returns true if a close would drop a command. It cannot wait for the permission of a command that

@@ -95,7 +95,8 @@ void SessionMethods::perform(LaneIndex lane, OpenChannel& command) {
     SessionState* const session = sessions_.find(lane, command.session);
     if (!session || session->closing) return;
     if (session->channel(command.channel)) sessions_.retire_channel(*session, command.channel);
-    if (const Done limit = client_limits_.check_channel(*session); limit.has_error()) {
+    const Done limit = command.is_exempt ? Done() : client_limits_.check_channel(*session);
+    if (limit.has_error()) {
         session->closing = true;
         core_.effects(lane).push_back(SessionFailed{session->id, limit.error()});
         return;
@@ -203,6 +204,10 @@ void SessionMethods::tear_down(ChannelState& channel, const std::vector<SlotProg
         log_channel_event(core_.events, channel, false);
     if (channel.reply_slot) replies_.forget(channel);
     if (channel.transaction.under_way) transactions_.finish_at_once();
+    // A commit has begun but not applied its acks, and a closing client learns of no channel error.
+    if (channel.transaction.answers && !channel.transaction.settles.empty() &&
+        channel.session->stats->awaits_close_ok)
+        sessions_.deny_close(key_of(channel), kAcksInDoubt);
     channel.transaction = {};
     if (channel.remote) remote_.close(channel, progress);
     if (channel.consumers.empty() && channel.gets.count() == 0) return;

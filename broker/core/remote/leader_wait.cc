@@ -2,7 +2,6 @@
 
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
-#include "broker/core/context/waiting_methods.h"
 #include "broker/core/remote/forwarded_sessions.h"
 #include "broker/core/remote/publish_retries.h"
 
@@ -34,6 +33,20 @@ bool has_removal(const Topology& topology, const ChannelState& channel) {
     if (asks && remote->again && is_removal(*remote->again)) return true;
     return (asks || channel.parked == ParkReason::queue || channel.parked == ParkReason::leader) &&
            std::ranges::any_of(channel.deferred, is_removal);
+}
+
+/// Returns true if the channel may have an unfinished basic.get that removes its message at once.
+bool has_auto_ack_get(const ChannelState& channel) {
+    const auto is_auto_ack_get = [](const LaneCommand& command) {
+        const auto* const get = method_as<amqp::BasicGet>(command);
+        return get && get->no_ack;
+    };
+    const RemoteChannel* const remote = channel.remote.get();
+    const bool has_forwarded_get = remote && remote->asked &&
+                                   remote->asked_class == amqp::BasicGet::kClassId &&
+                                   remote->asked_method == amqp::BasicGet::kMethodId;
+    return (has_forwarded_get && (!remote->again || is_auto_ack_get(*remote->again))) ||
+           std::ranges::any_of(channel.deferred, is_auto_ack_get);
 }
 
 /// Returns true if the channel waits for an answer, and has yet to commit acks. A commit may apply
@@ -92,12 +105,19 @@ bool LeaderWait::wait_with_commit(ChannelState& channel) {
 }
 
 bool LeaderWait::has_pending_method(const SessionState& session) const {
+    // Once the client has gone, a late removal would take the messages of the next program, and
+    // that program would find the connection's exclusive queues and consumers in its way.
+    if (!session.stats->awaits_close_ok) return false;
     if (core_.stopping || session.closing || !peers_.reaches_majority()) return false;
-    if (has_abandoned_removal(session)) return false;
-    return std::ranges::any_of(session.channels, [&](const auto& one) {
-        return (session.stats->awaits_close_ok && has_removal(core_.topology, *one.second)) ||
-               (core_.clustered() && has_uncommitted_acks(*one.second));
-    });
+    bool commits = false;
+    bool gets = false;
+    for (const auto& [id, channel] : session.channels) {
+        if (has_removal(core_.topology, *channel)) return true;
+        commits = commits || has_uncommitted_acks(*channel);
+        gets = gets || has_auto_ack_get(*channel);
+    }
+    // During the wait, such a get would take a message that a closing client does not read.
+    return core_.clustered() && commits && !gets;
 }
 
 std::optional<Milliseconds> LeaderWait::next_close_deadline() const {

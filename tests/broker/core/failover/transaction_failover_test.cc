@@ -137,25 +137,40 @@ TEST_P(CommitBeforeClose, ACloseWaitsForTheAcksOfAllCommits) {
     expect_depths(1, 2);
 }
 
-TEST_P(CommitBeforeClose, TheAcksCountIfTheClientExits) {
-    finish_jobs(2);
+TEST_P(CommitBeforeClose, AClientThatHasExitedHoldsNoJobWhileItsCommitWaits) {
+    ASSERT_TRUE(client.get(1, "q", false) && client.get(1, "q", false));
+    nodes.mute(2, 0);
+    nodes.mute(2, 1);
+    client.publish(1, "", "results", "done");
+    client.ack(1, 1);
+    client.send(1, amqp::TxCommit{});
     nodes.run();
     client.drop();
-    pass(2000);
-    expect_depths(1, 2);
+    pass(100);
+    EXPECT_EQ(nodes.node(0).queue("q").messages_ready, 3U);
 }
 
-TEST_P(CommitBeforeClose, APurgeOfAClientThatHasExitedDoesNotWaitForItsCommit) {
-    SimClient& next = nodes.client(1);
-    next.declare_queue(1, "next");
-    finish_jobs(1);
-    client.send(1, amqp::QueuePurge{.queue = "next", .no_wait = true});
-    nodes.run();
-    client.drop();
-    nodes.run();
-    next.publish(1, "", "next", "job");
+TEST_P(CommitBeforeClose, ACloseFailsInsteadOfWaitingForAGetWithoutAck) {
+    ASSERT_TRUE(client.get(1, "q", false));
+    nodes.delay_groups(Milliseconds{20});
+    client.send(1, amqp::BasicGet{.queue = "q", .no_ack = true});
+    client.publish(1, "", "results", "done");
+    client.ack(1, 1);
+    client.send(1, amqp::TxCommit{});
+    client.send(0, amqp::ConnectionClose{});
     pass(2000);
-    EXPECT_EQ(rest("next").size(), 1U);
+    const std::vector<Received> replies = client.take_all();
+    ASSERT_FALSE(replies.empty());
+    EXPECT_EQ(std::get<amqp::ConnectionClose>(replies.back().method).reply_code, 320);
+    EXPECT_EQ(rest().at(0), numbers(0, 1).at(0));
+}
+
+TEST_P(CommitBeforeClose, ACloseWaitsForACommitBeforeAGetThatNeedsAnAck) {
+    finish_jobs(1);
+    client.send(1, amqp::BasicGet{.queue = "q"});
+    client.send(0, amqp::ConnectionClose{});
+    pass(2000);
+    expect_depths(2, 1);
 }
 
 }  // namespace
