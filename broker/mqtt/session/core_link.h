@@ -56,6 +56,9 @@ public:
         requests_.shrink_to_fit();
     }
 
+    /// Exempts all further channels from limits, because a refusal would drop the will.
+    void prepare_close() { is_closing_ = true; }
+
     void on_reply(const Reply& reply);
     /// Requires a confirm of kConsumeChannel.
     void on_confirm(const Confirm& confirm);
@@ -70,7 +73,7 @@ private:
 
     void open(ChannelId channel) {
         if (core_.is_open(channel)) return;
-        core_.open_channel(channel);
+        core_.open_channel(channel, false, is_closing_ || channel == kGroupChannel);
         if (channel != kTopologyChannel) core_.perform(channel, amqp::ConfirmSelect{true});
     }
     Done take_request(ChannelId channel);
@@ -78,6 +81,7 @@ private:
     CoreClient& core_;
     std::vector<Request> requests_;
     std::uint32_t declared_messages_ = 0;
+    bool is_closing_ = false;
     std::uint64_t last_seqno_ = 0;
     std::map<std::uint64_t, std::function<void(bool)>> stores_;
 };

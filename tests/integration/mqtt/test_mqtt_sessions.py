@@ -117,6 +117,31 @@ class Wills(MqttCase):
 
 
 @needs_own_broker
+class ChannelLimit(MqttCase):
+    """The channels that the broker needs to finish a client's work are exempt from the limit."""
+
+    LIMIT = "/user-limits/guest/max-channels"
+
+    def test_a_will_is_published(self):
+        watcher = self.client("watcher", properties=LASTING)
+        watcher.subscribe({"gone/#": 1})
+        for delay_s in (0, 1):
+            will = Message("gone/w", "will", 1, properties={"will-delay": delay_s})
+            writer = self.client(f"w{delay_s}", will=will, properties=LASTING)
+            self.done(204, "PUT", self.LIMIT, {"value": 0})
+            writer.close()
+            self.assertEqual(b"will", self.receive(watcher).payload)
+            self.done(204, "DELETE", self.LIMIT)
+
+    def test_a_group_ends(self):
+        member = self.client("member", properties=LASTING)
+        member.subscribe({"$share/g/jobs": 1})
+        self.done(204, "PUT", self.LIMIT, {"value": 1})
+        unsubscribe(member, "$share/g/jobs")
+        self.assertNotIn("mqtt-subscription-g/jobs-shared", self.queues())
+
+
+@needs_own_broker
 class ExactlyOnce(MqttCase):
     FULL = {"max-length": 0, "overflow": "reject-publish"}
 
