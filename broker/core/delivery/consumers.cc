@@ -19,6 +19,7 @@ Queue* Consumers::remove(Consumer& consumer) {
     Queue* const queue = std::exchange(consumer.queue, nullptr);
     consumers_.erase(consumer.id);
     if (!queue) return nullptr;
+    queue->last_left_by = consumer.channel->session->number;
     if (consumer.exclusive) queue->has_exclusive_consumer = false;
     queue->consumers.remove(consumer);
     return queue;

@@ -399,7 +399,9 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
     };
     // As in RabbitMQ, a stream ignores both conditions and reports no messages.
     const std::uint64_t ready = queue.stream ? 0 : listed_ready(queue);
-    if (method.if_unused && !queue.stream && !queue.consumers.empty()) return refuse("in use");
+    const bool is_used = !queue.consumers.empty() || (method.reserved_1 == kDeleteIfLeftLast &&
+                                                      queue.last_left_by != session.number);
+    if (method.if_unused && !queue.stream && is_used) return refuse("in use");
     if (method.if_empty && (ready > 0 || has_hidden_messages(core_, queue)))
         return refuse("not empty");
     // A client that has gone cannot wait. If no message is at stake, the fence is protection enough.

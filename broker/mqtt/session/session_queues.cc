@@ -232,9 +232,10 @@ void SessionQueues::on_group(bool is_abandoned) {
     amqp::QueueDelete remove;
     remove.queue = shared_declaration(change_->left_groups.back()).queue;
     remove.if_unused = true;
+    remove.reserved_1 = kDeleteIfLeftLast;
     change_->left_groups.pop_back();
     if (!is_abandoned) return finish_change();
-    // The deletion fails while a clean session is a member.
+    // The deletion fails if a clean session is a member, or any has joined since the search.
     const Done go_on = [this](const amqp::AmqpError* /*in_use*/) {
         if (ends_groups_) finish_change();
     };
