@@ -79,7 +79,7 @@ private:
             return done({{std::nullopt, "the password is empty"}});
         backend.service->log_in(account_of(attempt), is_shared, [done](const ServiceReply& reply) {
             if (reply.verdict == ServiceReply::Verdict::error)
-                return done({{std::nullopt, "failed: " + reply.reason, true}});
+                return done({{std::nullopt, "failed: " + reply.reason, !reply.may_be_refusal}});
             if (reply.verdict == ServiceReply::Verdict::deny)
                 return done({{std::nullopt, reply.reason}});
             const Principal principal{reply.account.user, rights_with_tags({}, reply.account.tags)};

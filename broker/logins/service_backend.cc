@@ -1,5 +1,6 @@
 #include "broker/logins/service_backend.h"
 
+#include "broker/auth/backend_outage.h"
 #include "broker/auth/password_hash.h"
 #include "broker/auth/token_text.h"
 #include "protocol/base/log_text.h"
@@ -80,13 +81,11 @@ private:
     /// The cache holds no errors, so `backend` is only needed for a new reply.
     static AccessAnswer answer_of(const ServiceReply& reply, ByteView backend = {}) {
         if (reply.verdict != Verdict::error) return {reply.verdict == Verdict::allow};
+        ByteView why = reply.reason == kServiceTimeout ? kBackendTimeout : kBackendUnavailable;
+        if (reply.may_be_refusal) why = kUnknownBackendReply;
         return {
             false,
-            fmt::format(
-                "backend rabbit_auth_backend_{} {}: {}",
-                backend,
-                kBackendFailed,
-                reply.reason == kServiceTimeout ? kServiceTimeout : "see the broker's log")};
+            fmt::format("backend rabbit_auth_backend_{} {}{}", backend, kBackendFailed, why)};
     }
 
     Bytes key_of(const AccessQuestion& question) const {

@@ -1,5 +1,6 @@
 #include "broker/core/context/permission_check.h"
 
+#include "broker/auth/backend_outage.h"
 #include "broker/core/context/access_waits.h"
 #include "broker/core/context/session_state.h"
 
@@ -113,7 +114,7 @@ Done check_vhost_right(const Topology& topology, const SessionState& session, co
     if (answer.allowed) return {};
     // After the failure of a backend, the client is to connect again.
     return AmqpError{
-        answer.error.empty() ? ReplyCode::not_allowed : ReplyCode::connection_forced,
+        is_backend_outage(answer.error) ? ReplyCode::connection_forced : ReplyCode::not_allowed,
         fmt::format(
             "access to vhost '{}' refused for user '{}'{}",
             vhost,

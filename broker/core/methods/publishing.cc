@@ -1,5 +1,6 @@
 #include "broker/core/methods/publishing.h"
 
+#include "broker/auth/backend_outage.h"
 #include "broker/core/api/tables.h"
 #include "broker/core/context/access_waits.h"
 #include "broker/core/context/message_counts.h"
@@ -314,7 +315,7 @@ const Route* Publishing::route(ChannelState& channel, const Message& message) {
     // A stop cannot wait for a login backend, but it obeys an answer that it has.
     if (session.access->lacks_answer())
         session.access->running->wanted.reset();
-    else if (allowed.has_error() && allowed.error().text.find(kBackendFailed) == Bytes::npos)
+    else if (allowed.has_error() && !is_backend_outage(allowed.error().text))
         return route(channel, message);
     vhost.route(exchange, message, copies_route_, {});
     return &copies_route_;

@@ -1,6 +1,6 @@
 #include "broker/management/api/call.h"
 
-#include "broker/auth/access.h"
+#include "broker/auth/backend_outage.h"
 #include "broker/core/context/permission_check.h"
 #include "broker/core/topology/topology.h"
 #include "broker/core/topology/topology_errors.h"
@@ -281,8 +281,8 @@ void Call::amqp(AmqpJob job, Tone tone, std::function<void(AmqpOutcome)> finishe
         [self = shared_from_this(), tone, finished = std::move(finished)](AmqpOutcome outcome) {
             if (!outcome.error) return finished(std::move(outcome));
             const amqp::AmqpError& error = *outcome.error;
-            const bool has_backend_failed = error.code == amqp::ReplyCode::access_refused &&
-                                            error.text.find(kBackendFailed) != Bytes::npos;
+            const bool has_backend_failed =
+                error.code == amqp::ReplyCode::access_refused && is_backend_outage(error.text);
             if (lacks_majority(error) || has_backend_failed)
                 return self->fail(503, "service_unavailable", error.text);
             const bool plain = tone == Tone::plain;

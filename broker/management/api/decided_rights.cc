@@ -1,5 +1,6 @@
 #include "broker/management/api/decided_rights.h"
 
+#include "broker/auth/backend_outage.h"
 #include "broker/core/topology/topology.h"
 #include "protocol/base/text.h"
 
@@ -67,7 +68,7 @@ void ask_decider(
         call->visitor.decider->ask(
             question, [open, question, count_answer](const AccessAnswer& answer) {
                 if (answer.allowed) add_grant(*open->rights.grants, question);
-                if (!answer.error.empty()) open->error = answer.error;
+                if (is_backend_outage(answer.error)) open->error = answer.error;
                 count_answer();
             });
     }

@@ -1,6 +1,6 @@
 #include "broker/mqtt/session/context.h"
 
-#include "broker/auth/access.h"
+#include "broker/auth/backend_outage.h"
 #include "broker/core/api/tables.h"
 #include "broker/mqtt/mapping/names.h"
 #include "protocol/amqp/properties.h"
@@ -34,9 +34,8 @@ void Context::store(ByteView key, ByteView value, std::function<void()> done) {
 Reason reason_of(const amqp::AmqpError& error) {
     switch (error.code) {
         case amqp::ReplyCode::access_refused:
-            return error.text.find(kBackendFailed) == Bytes::npos
-                       ? Reason::not_authorized
-                       : Reason::implementation_specific_error;
+            return is_backend_outage(error.text) ? Reason::implementation_specific_error
+                                                 : Reason::not_authorized;
         case amqp::ReplyCode::precondition_failed:
         case amqp::ReplyCode::resource_error:
             return Reason::quota_exceeded;

@@ -1,7 +1,7 @@
 // These parts of Session handle input, effects and timers.
 #include "broker/mqtt/session/session.h"
 
-#include "broker/auth/access.h"
+#include "broker/auth/backend_outage.h"
 #include "protocol/base/log_text.h"
 
 #include <fmt/format.h>
@@ -254,7 +254,7 @@ void Session::apply(const ChannelFailed& failed) {
     if (state_ > State::running) return;
     // After a refusal, a session starts without its queue or drops a stored subscription. The
     // failure of a login backend must do neither.
-    if (failed.error->text.find(kBackendFailed) != Bytes::npos) {
+    if (is_backend_outage(failed.error->text)) {
         context_.fail(Reason::server_unavailable, failed.error->reply_text());
         if (state_ < State::running) return;
     }

@@ -1,6 +1,6 @@
 #include "broker/mqtt/session/will.h"
 
-#include "broker/auth/access.h"
+#include "broker/auth/backend_outage.h"
 #include "broker/core/message/publish_check.h"
 #include "broker/mqtt/mapping/names.h"
 
@@ -78,7 +78,7 @@ bool Will::is_refusal(const LaneEffect& effect) {
     const auto* const failed = std::get_if<ChannelFailed>(&effect);
     return failed && failed->channel == kWillChannel &&
            failed->error->code == amqp::ReplyCode::access_refused &&
-           failed->error->text.find(kBackendFailed) == Bytes::npos;
+           !is_backend_outage(failed->error->text);
 }
 
 void Will::enqueue(Context& context, Inbox& inbox) const {

@@ -63,11 +63,11 @@ class ClosesCase(LoginCase):
         client.send(data)
         eventually(lambda: self.service.count(check) > earlier)
 
-    def device(self, will_delay_s):
+    def device(self, will_delay_s, topic="gone"):
         """Connects with a will, and waits until the broker has forgotten its permissions."""
         client = mqtt_wire.Connection(self.broker.ports["mqtt"], level=5)
         self.addCleanup(client.close)
-        will = mqtt_wire.Message("gone", "will", 1, properties={"will-delay": will_delay_s})
+        will = mqtt_wire.Message(topic, "will", 1, properties={"will-delay": will_delay_s})
         self.assertEqual((False, 0), client.connect(
             "device", will=will, login=("bob", "pw-bob"), properties={"session-expiry": 3600}))
         # A session reuses a checked route for a second, even without a cache.
@@ -108,13 +108,30 @@ class Closes(ClosesCase):
         self.restart()
         self.assertEqual([0, 0], self.depths())
 
+    def test_a_device_needs_no_queues_if_the_service_refuses_them_in_an_unknown_form(self):
+        self.service.answer = lambda kind, fields: (
+            (404, "") if fields.get("resource") == "queue" else "allow")
+        self.device(will_delay_s=1)
+
+    def test_a_login_that_is_refused_in_an_unknown_form_is_not_told_to_try_again(self):
+        self.service.answer = lambda kind, fields: (404, "")
+        self.assertEqual(4, self.mqtt_code("device", "bob", "wrong"))
+
     def test_a_delayed_will_is_published(self):
         self.device(will_delay_s=1).close()
         eventually(self.depths, lambda found: found == [0, 1])
 
     def test_a_delayed_will_is_dropped_if_its_permission_was_withdrawn(self):
-        client = self.device(will_delay_s=1)
+        # The refusal quotes the topic, which imitates the text of an outage.
+        client = self.device(will_delay_s=1, topic="it returned an error: timeout")
         self.service.answer = lambda kind, fields: "deny" if kind == "topic" else "allow"
+        client.close()
+        eventually(lambda: self.get("/mqtt/clients/%2F/device")["will"] is None)
+        self.assertEqual([0, 0], self.depths())
+
+    def test_a_delayed_will_is_dropped_after_a_refusal_in_an_unknown_form(self):
+        client = self.device(will_delay_s=1)
+        self.service.answer = lambda kind, fields: (404, "")
         client.close()
         eventually(lambda: self.get("/mqtt/clients/%2F/device")["will"] is None)
         self.assertEqual([0, 0], self.depths())
@@ -155,6 +172,27 @@ class Closes(ClosesCase):
         self.service.released.set()
         eventually(lambda: len(self.get("/connections")) == 1)
         self.assertEqual([0, 0], self.depths())
+
+    def test_a_group_stays_for_a_member_that_joins_while_its_deletion_is_checked(self):
+        def member(name, login, present=False):
+            client = mqtt_wire.Connection(self.broker.ports["mqtt"], level=5)
+            self.addCleanup(client.close)
+            self.assertEqual((present, 0), client.connect(
+                name, clean=False, login=login, properties={"session-expiry": 3600}))
+            return client
+
+        leaving = member("leaving", ("bob", "pw-bob"))
+        leaving.subscribe({"$share/g/jobs": 1})
+        self.send_unanswered(leaving, mqtt_wire.packet(
+            mqtt_wire.UNSUBSCRIBE, b"\0\1\0" + mqtt_wire.text("$share/g/jobs")), "resource")
+        joining = member("joining", ("guest", "guest"))
+        joining.subscribe({"$share/g/jobs": 1})
+        joining.close()
+        eventually(lambda: len(self.get("/connections")) == 2)
+        self.channel.basic_publish("amq.topic", "jobs", b"job", PERSISTENT)
+        self.service.released.set()
+        leaving.expect(mqtt_wire.UNSUBACK)
+        self.assertEqual(1, depth(self.channel, "mqtt-subscription-g/jobs-shared"))
 
     def test_a_stop_that_drops_the_declaration_for_a_result_keeps_its_job(self):
         client = self.worker(1)

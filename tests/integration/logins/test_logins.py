@@ -88,8 +88,8 @@ class Http(LoginCase):
         for answer, reason in [
                 ("deny the account is locked", "http: denied by the service: the account is"),
                 ("deny s3cret-word is wrong", "whose reason may quote the password"),
-                ((500, "s3cret-word"), "http: failed: the service replied with status 500"),
-                ("allowed", "neither 'allow' nor 'deny'")]:
+                ("allowed", "neither 'allow' nor 'deny'"),
+                ((500, "s3cret-word"), "http: failed: the service replied with status 500")]:
             self.service.answer = lambda kind, fields, answer=answer: answer
             said = self.refusal("u", "s3cret-word")
             self.assertIn("internal: invalid credentials; ", said)
