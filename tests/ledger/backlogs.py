@@ -9,8 +9,10 @@ from clients import BATCH, Consumer, Publisher, Reconnecting
 from deployment import api, ctl, eventually
 from deletions import PREFIX, RACING_WAYS, Race
 from ledger import Delivery, Message, Promises
+from login_services import HttpService
 from movers import Operator
 from queues import clear_policy, set_policy
+from scripts import SCRIPTS
 from ways_in import Confirms, Target
 from ways_out import Acks, Gets
 
@@ -315,7 +317,10 @@ class DeletedBacklog(Backlog):
             makes_no_copies=False, keeps_acks=False, keeps_order=False))
         scenario.ledgers.append(self.ledger)
         numbers = itertools.count(FIRST_NUMBER)
-        self.threads = [Race(scenario, way(), self.ledger, numbers) for way in RACING_WAYS]
+        self.threads = self.clients(numbers)
+
+    def clients(self, numbers):
+        return [Race(self.scenario, way(), self.ledger, numbers) for way in RACING_WAYS]
 
     def before_event(self):
         for race in self.threads:
@@ -340,5 +345,28 @@ class DeletedBacklog(Backlog):
         return not queues
 
 
+class ScriptedBacklog(DeletedBacklog):
+    """Scripts purge and delete queues without awaiting the replies."""
+
+    login = {}
+
+    def clients(self, numbers):
+        return [script(self.scenario, self.ledger, numbers, self.login) for script in SCRIPTS]
+
+
+class BackendScriptedBacklog(ScriptedBacklog):
+    """The scripts need their permissions from an HTTP service."""
+
+    login = {"userid": "bob", "password": "pw-bob"}
+
+    def __init__(self, scenario):
+        super().__init__(scenario)
+        service = HttpService()
+        service.answer = lambda kind, fields: "allow"
+        for node in scenario.deployment.nodes:
+            node.settings += ["auth_backends.1=internal", "auth_backends.2=http", *service.settings]
+
+
 BACKLOGS = {"none": Backlog, "old": OldBacklog, "acked": AckedBacklog, "uneven": UnevenBacklog,
-            "held": HeldBacklog, "crowded": CrowdedBacklog, "deleted": DeletedBacklog}
+            "held": HeldBacklog, "crowded": CrowdedBacklog, "deleted": DeletedBacklog,
+            "scripts": ScriptedBacklog, "backend-scripts": BackendScriptedBacklog}

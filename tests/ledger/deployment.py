@@ -32,9 +32,9 @@ class Refused(Exception):
     """The broker has replied with an error."""
 
 
-def amqp_connection(port):
+def amqp_connection(port, **login):
     connection = amqp.Connection(f"127.0.0.1:{port}", connect_timeout=REPLY_S,
-                                 read_timeout=REPLY_S, write_timeout=REPLY_S)
+                                 read_timeout=REPLY_S, write_timeout=REPLY_S, **login)
     connection.connect()
     return connection
 

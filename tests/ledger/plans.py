@@ -45,6 +45,8 @@ CONFLICTS = [
     {"event": ("backup",), "mover": ("rejected-job",)},
     # The last release deletes a queue as empty together with a message that it has just confirmed.
     {"event": ("upgrade",), "backlog": ("deleted",)},
+    # It also drops what waits behind a method with no-wait when the client closes.
+    {"event": ("upgrade",), "backlog": ("scripts", "backend-scripts")},
     # It drops moved messages whose IDs it knows.
     {"event": ("upgrade",), "queue": DEDUPLICATING, "mover": all_but("mover", "none")},
     # It also acknowledges a job whose result another node could not store.

@@ -16,7 +16,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-sys.path.append(str(ROOT / "tests/integration/helpers"))
+sys.path += [str(ROOT / "tests/integration" / name) for name in ("helpers", "logins")]
 os.environ.setdefault("LEVERET_LIBRARY", str(ROOT / "build/release/broker/app/libleveret.so"))
 
 import plans  # noqa: E402

@@ -174,6 +174,10 @@ class Sample(unittest.TestCase):
     def test_deletions_as_empty_through_a_failover(self):
         self.play(1, "place=replicated backlog=deleted event=hang-and-kill")
 
+    def test_scripts_that_await_no_replies(self):
+        self.play(1, "place=replicated backlog=scripts event=stop")
+        self.play(1, "place=replicated backlog=backend-scripts event=kill")
+
     def test_a_shovel_loses_its_destination(self):
         self.play(1, "mover=remote-shovel event=hang-and-kill")
 
