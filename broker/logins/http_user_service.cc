@@ -136,7 +136,8 @@ bool uses_https(const HttpServiceSettings& settings) {
 
 ServiceReply read_http_verdict(const WebAnswer& answer, const Account* claimed) {
     using Verdict = ServiceReply::Verdict;
-    if (!answer.error.empty()) return {Verdict::error, answer.error};
+    if (answer.status == 0) return {Verdict::error, answer.error};
+    if (!answer.error.empty()) return unknown_reply(answer.status, answer.error);
     // An error page may quote the request, so its body is not shown.
     if (answer.status == 401 || answer.status == 403)
         return {Verdict::deny, fmt::format("the service replied with status {}", answer.status)};

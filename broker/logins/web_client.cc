@@ -45,6 +45,7 @@ discovery::HttpOptions curl_options(const WebRequest& request) {
     }
     options.connect_timeout = request.connect_timeout;
     options.body_bytes_max = request.answer_bytes_max;
+    options.reports_long_body = true;
     return options;
 }
 
@@ -78,9 +79,12 @@ WebAnswer failed_answer(const discovery::DiscoveryError& error) {
 
 struct WebConnection::Curl {
     explicit Curl(const WebRequest& options)
-        : server_name(options.tls.server_name), client(curl_options(options), log) {}
+        : server_name(options.tls.server_name),
+          answer_bytes_max(options.answer_bytes_max),
+          client(curl_options(options), log) {}
 
     const std::string server_name;
+    const std::size_t answer_bytes_max;
     /// Requests contain passwords, so they are not logged at any level.
     NullLogSink log;
     discovery::HttpClient client;
@@ -90,17 +94,25 @@ WebConnection::WebConnection(const WebRequest& options) : curl_(std::make_unique
 WebConnection::~WebConnection() = default;
 
 WebAnswer WebConnection::send(WebRequest request) {
-    for (int redirects = 0; redirects <= kRedirectsMax; ++redirects) {
+    for (int redirects = 0;; ++redirects) {
         auto response = curl_->client.perform(curl_request(request, curl_->server_name));
         if (response.has_error()) return failed_answer(response.error());
-        if (!is_redirect(response->status)) return {response->status, std::move(response->body)};
+        const long status = response->status;
+        if (response->is_too_long)
+            return {
+                status,
+                {},
+                fmt::format("the response is longer than {} bytes", curl_->answer_bytes_max)};
+        if (!is_redirect(status)) return {status, std::move(response->body)};
+        if (redirects == kRedirectsMax)
+            return {status, {}, fmt::format("it redirects more than {} times", kRedirectsMax)};
         std::optional<Bytes> target = redirect_target(request.url, response->headers["location"]);
-        if (!target) return {0, {}, "it redirects to another scheme, host or port, or to nowhere"};
+        if (!target)
+            return {status, {}, "it redirects to another scheme, host or port, or to nowhere"};
         request.url = std::move(*target);
         // After the other codes the form is sent again, because the service needs its fields.
-        if (response->status == kSeeOther) request.form.reset();
+        if (status == kSeeOther) request.form.reset();
     }
-    return {0, {}, fmt::format("it redirects more than {} times", kRedirectsMax)};
 }
 
 void WebConnection::interrupt() { curl_->client.cancel(); }

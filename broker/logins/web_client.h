@@ -22,9 +22,10 @@ struct WebRequest {
 };
 
 struct WebAnswer {
+    /// It is 0 if the server has not replied.
     long status = 0;
     std::string body = {};
-    /// Unless it is empty, there is no response. It does not contain the URL.
+    /// Unless it is empty, there is no usable response. It does not contain the URL.
     std::string error = {};
 };
 

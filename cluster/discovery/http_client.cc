@@ -22,13 +22,13 @@ constexpr int kPollMilliseconds = 1000;
 struct Answer {
     HttpResponse response;
     std::size_t body_bytes_max = 0;
-    bool too_long = false;
+    bool reports_long_body = false;
 };
 
 std::size_t take_body(char* data, std::size_t, std::size_t size, void* to) {
     Answer& answer = *static_cast<Answer*>(to);
     if (answer.response.body.size() + size > answer.body_bytes_max) {
-        answer.too_long = true;
+        answer.response.is_too_long = true;
         return 0;
     }
     answer.response.body.append(data, size);
@@ -76,6 +76,7 @@ public:
         : curl_(curl), handle_(curl.easy_init()) {
         ASSERT(handle_);
         answer_.body_bytes_max = options.body_bytes_max;
+        answer_.reports_long_body = options.reports_long_body;
         set_request(request);
         set_proxy(options, request);
         set_tls(options.tls);
@@ -105,10 +106,11 @@ public:
     CURL* handle() { return handle_; }
 
     DiscoveryResult<HttpResponse> finish(CURLcode code) {
-        if (answer_.too_long)
+        const bool is_too_long = answer_.response.is_too_long;
+        if (is_too_long && !answer_.reports_long_body)
             return transient(
                 fmt::format("the response is longer than {} bytes", answer_.body_bytes_max));
-        if (code != CURLE_OK) {
+        if (code != CURLE_OK && !is_too_long) {
             const std::string why = *fault_ ? fault_ : curl_.easy_strerror(code);
             return is_permanent(code) ? permanent(why) : transient(why);
         }

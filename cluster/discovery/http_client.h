@@ -54,6 +54,8 @@ struct HttpOptions {
     std::vector<std::string> proxy_exclusions;
     Milliseconds connect_timeout{2000};
     std::size_t body_bytes_max = 8 * 1024 * 1024;
+    /// A longer body is then no error, but sets HttpResponse::is_too_long.
+    bool reports_long_body = false;
 };
 
 /// Proxies from the formation's settings, TLS as given.
@@ -93,6 +95,8 @@ struct HttpResponse {
     std::string body;
     /// Names in lower case; of equal ones the last.
     std::map<std::string, std::string> headers;
+    /// The body is incomplete, because it exceeds HttpOptions::body_bytes_max.
+    bool is_too_long = false;
 
     [[nodiscard]] bool ok() const { return status >= 200 && status < 300; }
     /// The body, if it is JSON.

@@ -114,8 +114,13 @@ class Closes(ClosesCase):
         self.device(will_delay_s=1)
 
     def test_a_login_that_is_refused_in_an_unknown_form_is_not_told_to_try_again(self):
-        self.service.answer = lambda kind, fields: (404, "")
-        self.assertEqual(4, self.mqtt_code("device", "bob", "wrong"))
+        long_page = "x" * 30_000
+        for reply, code in (((404, ""), 4), ((403, long_page), 4), ((503, long_page), 3)):
+            self.service.answer = lambda kind, fields, reply=reply: reply
+            self.assertEqual(code, self.mqtt_code("device", "bob", "wrong"))
+        for redirect in (lambda path: (302, "other://127.0.0.1/"), lambda path: (302, path)):
+            self.service.redirect = redirect
+            self.assertEqual(4, self.mqtt_code("device", "bob", "wrong"))
 
     def test_a_delayed_will_is_published(self):
         self.device(will_delay_s=1).close()
