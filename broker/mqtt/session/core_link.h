@@ -73,7 +73,10 @@ private:
 
     void open(ChannelId channel) {
         if (core_.is_open(channel)) return;
-        core_.open_channel(channel, false, is_closing_ || channel == kGroupChannel);
+        // While kGroupChannel exists, it must not take the place of another one.
+        const bool has_group_channel = channel == kGroupChannel || core_.is_open(kGroupChannel) ||
+                                       core_.unanswered_closes(kGroupChannel) > 0;
+        core_.open_channel(channel, false, is_closing_ || has_group_channel);
         if (channel != kTopologyChannel) core_.perform(channel, amqp::ConfirmSelect{true});
     }
     Done take_request(ChannelId channel);

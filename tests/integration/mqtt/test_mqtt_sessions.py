@@ -140,6 +140,15 @@ class ChannelLimit(MqttCase):
         unsubscribe(member, "$share/g/jobs")
         self.assertNotIn("mqtt-subscription-g/jobs-shared", self.queues())
 
+    def test_a_subscribe_behind_the_end_of_a_group_needs_no_more_channels(self):
+        self.done(204, "PUT", self.LIMIT, {"value": 2})
+        member = self.client("member", properties=LASTING)
+        member.subscribe({"$share/g/jobs": 1})
+        member.send(wire.packet(wire.UNSUBSCRIBE, b"\0\1\0" + wire.text("$share/g/jobs")) +
+                    member.subscribe_bytes({"other": 1}))
+        member.expect(wire.UNSUBACK)
+        self.assertEqual(1, member.expect(wire.SUBACK).body[-1])
+
 
 @needs_own_broker
 class ExactlyOnce(MqttCase):
