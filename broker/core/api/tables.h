@@ -36,8 +36,8 @@ inline constexpr std::uint64_t kWillEpochMargin = std::uint64_t{2000} << kWillEp
 inline constexpr ShortView kWillUpdateType = "update";
 /// The queues of stored sessions have this prefix.
 inline constexpr ByteView kSessionQueuePrefix = "mqtt-subscription-";
-/// With this in its reserved field, a queue.delete with if-unused also fails unless the last
-/// consumer to leave was the sender's. Whoever has left later may rely on the queue while offline.
+/// With this in its reserved field, a queue.delete with if-unused also fails if anyone has
+/// declared or left the queue since the sender's consumer left. Such a client may rely on it.
 inline constexpr std::uint16_t kDeleteIfLeftLast = 0xFFFF;
 /// The queues in which wills wait for their delay have this prefix.
 inline constexpr ByteView kWillQueuePrefix = "mqtt-will-";

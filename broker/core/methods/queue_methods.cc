@@ -274,6 +274,7 @@ Done QueueMethods::declare_passive(ChannelState& channel, const amqp::QueueDecla
     Queue* const queue = (*found)->here.get();
     if (!queue) return remote_.declare(channel, **found, method.no_wait);
     queue_limits_.touch(*queue);
+    queue->last_left_by = 0;
     channel.last_queue = method.queue;
     sessions_.reply_unchanged(channel, queue->persistent, method.no_wait, declare_ok(*queue));
     return {};
@@ -342,6 +343,7 @@ Done QueueMethods::answer(ChannelState& channel, const amqp::QueueDeclare& metho
     // The client takes it for a new queue, which waits for its first consumer.
     if (std::exchange(queue->here->awaits_auto_delete, false)) queue->here->had_consumer = false;
     queue_limits_.touch(*queue->here);
+    queue->here->last_left_by = 0;
     channel.last_queue = method.queue;
     sessions_.reply_unchanged(channel, queue->persistent, method.no_wait, declare_ok(*queue->here));
     return {};

@@ -214,7 +214,7 @@ struct Queue {
     std::uint64_t unacked_body_bytes = 0;
     QueueStats stats;
     Sampled sampled;
-    /// This is SessionState::number of the consumer that has left last, or 0.
+    /// This is SessionState::number of the consumer that has left last. A declaration resets it.
     std::uint64_t last_left_by = 0;
     bool had_consumer = false;
     bool has_exclusive_consumer = false;

@@ -62,6 +62,17 @@ void SessionQueues::declare(amqp::QueueDeclare method, Done done) {
 }
 
 void SessionQueues::attach(const Bytes& filter, const SubscriptionOptions& options, Done done) {
+    if (!filter.starts_with("$share/")) return attach_once(filter, options, std::move(done));
+    attach_once(filter, options, [this, filter, options, done](const amqp::AmqpError* error) {
+        // The group's last member may have deleted its queue between two steps.
+        const bool may_have_ended = error && (error->code == amqp::ReplyCode::not_found ||
+                                              error->code == amqp::ReplyCode::precondition_failed);
+        may_have_ended && !context_.failure ? attach_once(filter, options, done) : done(error);
+    });
+}
+
+void SessionQueues::attach_once(
+    const Bytes& filter, const SubscriptionOptions& options, Done done) {
     Subscription one{options, options.qos == 0 ? kQos0Slot : kQos1Slot};
     const bool is_shared = filter.starts_with("$share/");
     amqp::QueueDeclare queue = is_shared ? shared_declaration(filter) : own_declaration(one.slot);

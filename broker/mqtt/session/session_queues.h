@@ -110,6 +110,7 @@ private:
     void declare(amqp::QueueDeclare method, Done done);
     /// Declares, binds and consumes as far as necessary, and notes the subscription.
     void attach(const Bytes& filter, const SubscriptionOptions& options, Done done);
+    void attach_once(const Bytes& filter, const SubscriptionOptions& options, Done done);
     void bind_and_consume(
         const Bytes& filter, const Subscription& one, const Bytes& queue, Done done);
     /// Requires that the subscription has been erased or has moved to another slot.

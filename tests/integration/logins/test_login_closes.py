@@ -178,27 +178,6 @@ class Closes(ClosesCase):
         eventually(lambda: len(self.get("/connections")) == 1)
         self.assertEqual([0, 0], self.depths())
 
-    def test_a_group_stays_for_a_member_that_joins_while_its_deletion_is_checked(self):
-        def member(name, login, present=False):
-            client = mqtt_wire.Connection(self.broker.ports["mqtt"], level=5)
-            self.addCleanup(client.close)
-            self.assertEqual((present, 0), client.connect(
-                name, clean=False, login=login, properties={"session-expiry": 3600}))
-            return client
-
-        leaving = member("leaving", ("bob", "pw-bob"))
-        leaving.subscribe({"$share/g/jobs": 1})
-        self.send_unanswered(leaving, mqtt_wire.packet(
-            mqtt_wire.UNSUBSCRIBE, b"\0\1\0" + mqtt_wire.text("$share/g/jobs")), "resource")
-        joining = member("joining", ("guest", "guest"))
-        joining.subscribe({"$share/g/jobs": 1})
-        joining.close()
-        eventually(lambda: len(self.get("/connections")) == 2)
-        self.channel.basic_publish("amq.topic", "jobs", b"job", PERSISTENT)
-        self.service.released.set()
-        leaving.expect(mqtt_wire.UNSUBACK)
-        self.assertEqual(1, depth(self.channel, "mqtt-subscription-g/jobs-shared"))
-
     def test_a_stop_that_drops_the_declaration_for_a_result_keeps_its_job(self):
         client = self.worker(1)
         # After this publish, the result needs no check of its own.
@@ -240,6 +219,53 @@ class Closes(ClosesCase):
         self.channel.basic_publish("", "jobs", b"job")
         self.service.released.set()
         self.assertEqual([1, 1], eventually(self.depths, lambda found: found[1]))
+
+
+class EndOfGroup(ClosesCase):
+    """The service holds one step of bob, while guest joins or leaves the group."""
+
+    GROUP = "$share/g/jobs"
+    QUEUE = "mqtt-subscription-g/jobs-shared"
+    UNSUBSCRIBE = mqtt_wire.packet(mqtt_wire.UNSUBSCRIBE, b"\0\1\0" + mqtt_wire.text(GROUP))
+
+    def member(self, user, password):
+        client = mqtt_wire.Connection(self.broker.ports["mqtt"], level=5)
+        self.addCleanup(client.close)
+        self.assertEqual((False, 0), client.connect(
+            user, clean=False, login=(user, password), properties={"session-expiry": 3600}))
+        return client
+
+    def end_group_after(self, action):
+        leaving = self.member("bob", "pw-bob")
+        leaving.subscribe({self.GROUP: 1})
+        self.send_unanswered(leaving, self.UNSUBSCRIBE, "resource")
+        action()
+        self.channel.basic_publish("amq.topic", "jobs", b"job", PERSISTENT)
+        self.service.released.set()
+        leaving.expect(mqtt_wire.UNSUBACK)
+
+    def test_the_queue_stays_for_a_member_that_joins_and_goes_offline(self):
+        def join():
+            joining = self.member("guest", "guest")
+            joining.subscribe({self.GROUP: 1})
+            joining.close()
+            eventually(lambda: len(self.get("/connections")) == 2)
+
+        self.end_group_after(join)
+        self.assertEqual(1, depth(self.channel, self.QUEUE))
+
+    def test_the_queue_stays_for_a_member_that_has_only_declared_it(self):
+        self.end_group_after(lambda: self.channel.queue_declare(self.QUEUE, passive=True))
+        self.assertEqual(1, depth(self.channel, self.QUEUE))
+
+    def test_a_member_declares_the_queue_again_if_it_ends_before_the_binding(self):
+        leaving, joining = self.member("guest", "guest"), self.member("bob", "pw-bob")
+        leaving.subscribe({self.GROUP: 1})
+        self.send_unanswered(joining, joining.subscribe_bytes({self.GROUP: 1}))
+        leaving.send(self.UNSUBSCRIBE)
+        leaving.expect(mqtt_wire.UNSUBACK)
+        self.service.released.set()
+        self.assertEqual(1, joining.expect(mqtt_wire.SUBACK).body[-1])
 
 
 class DelayedWillsInCluster(ClosesCase):
