@@ -157,7 +157,11 @@ void Sessions::drain_deferred(SessionState& session, ChannelId id) {
                                       std::holds_alternative<Perform>(dropped) &&
                                       !method_as<amqp::BasicGet>(dropped);
             const bool has_dependents = is_unchecked && may_have_dependents(dropped);
-            if (is_publish || is_unchecked) deny_close(key_of(*channel), kPublishesInDoubt);
+            const bool is_commit = session.stats->awaits_close_ok &&
+                                   !channel->transaction.publishes.empty() &&
+                                   method_as<amqp::TxCommit>(dropped);
+            if (is_publish || is_unchecked || is_commit)
+                deny_close(key_of(*channel), kPublishesInDoubt);
             if (is_publish && std::get<Publish>(dropped).is_will)
                 session.close_denial = SessionClosed::kWillDropped;
             channel->deferred.pop_front();

@@ -165,6 +165,16 @@ TEST_P(CommitBeforeClose, ACloseFailsInsteadOfWaitingForAGetWithoutAck) {
     EXPECT_EQ(rest().at(0), numbers(0, 1).at(0));
 }
 
+TEST_P(CommitBeforeClose, ACloseFailsIfItDropsACommitThatWaitsForALeader) {
+    lose_majority();
+    pass(100);
+    client.publish(1, "", "results", "done");
+    client.send(1, amqp::TxCommit{});
+    client.send(0, amqp::ConnectionClose{});
+    pass(1000);
+    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
+}
+
 TEST_P(CommitBeforeClose, ACloseWaitsForACommitBeforeAGetThatNeedsAnAck) {
     finish_jobs(1);
     client.send(1, amqp::BasicGet{.queue = "q"});
