@@ -258,6 +258,16 @@ class EndOfGroup(ClosesCase):
         self.end_group_after(lambda: self.channel.queue_declare(self.QUEUE, passive=True))
         self.assertEqual(1, depth(self.channel, self.QUEUE))
 
+    def test_an_outage_leaves_the_queue_and_keeps_the_member_connected(self):
+        leaving = self.member("bob", "pw-bob")
+        leaving.subscribe({self.GROUP: 1})
+        self.service.answer = lambda kind, fields: (500, "")
+        self.ctl("clear_auth_backend_cache")
+        leaving.send(self.UNSUBSCRIBE + b"\xc0\0")
+        leaving.expect(mqtt_wire.UNSUBACK)
+        leaving.expect(mqtt_wire.PINGRESP)
+        self.assertEqual(0, depth(self.channel, self.QUEUE))
+
     def test_a_member_declares_the_queue_again_if_it_ends_before_the_binding(self):
         leaving, joining = self.member("guest", "guest"), self.member("bob", "pw-bob")
         leaving.subscribe({self.GROUP: 1})
