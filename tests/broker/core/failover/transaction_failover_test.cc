@@ -153,10 +153,10 @@ TEST_P(CommitBeforeClose, AClientThatHasExitedHoldsNoJobWhileItsCommitWaits) {
 TEST_P(CommitBeforeClose, ACloseFailsInsteadOfWaitingForAGetWithoutAck) {
     ASSERT_TRUE(client.get(1, "q", false));
     nodes.delay_groups(Milliseconds{20});
-    client.send(1, amqp::BasicGet{.queue = "q", .no_ack = true});
     client.publish(1, "", "results", "done");
     client.ack(1, 1);
     client.send(1, amqp::TxCommit{});
+    client.send(1, amqp::BasicGet{.queue = "q", .no_ack = true});
     client.send(0, amqp::ConnectionClose{});
     pass(2000);
     const std::vector<Received> replies = client.take_all();
