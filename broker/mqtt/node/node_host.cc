@@ -91,12 +91,17 @@ void NodeHost::check_group(Bytes key, ClientAddress client, Bytes filter) {
         // A leader of an earlier version cannot search the entries of all sessions.
         if (!core_.topology().supports(FeatureLevel::v0_5))
             return notify(client, Notice::group_is_kept);
+        // Each search scans the whole table, so a wave of them would stall all other clients.
+        constexpr std::size_t kGroupSearchesMax = 16;
+        if (group_searches_ >= kGroupSearchesMax) return notify(client, Notice::group_is_kept);
+        ++group_searches_;
         const auto has_member = std::make_shared<bool>(false);
         const auto visit = [has_member](const Message& /*entry*/) {
             *has_member = true;
             return false;
         };
         const auto answer = [this, client, has_member](bool is_read) {
+            --group_searches_;
             notify(
                 client,
                 is_read && !*has_member ? Notice::group_is_abandoned : Notice::group_is_kept);

@@ -74,6 +74,7 @@ private:
     ServiceParts parts_;
     const bool is_clustered_ = parts_.is_clustered();
     ClientRegistry registry_;
+    std::size_t group_searches_ = 0;
     OwnWills own_wills_{parts_};
     DueWills due_wills_{parts_, own_wills_, registry_, hooks_.peers};
     ExchangeWatch exchange_watch_{parts_, registry_};
