@@ -126,8 +126,8 @@ public:
     void on_leading(Time now);
     /// Whether every node of the cluster knows Replicate::policy; false until it is said. Before on_leading(), and whenever it changes.
     void note_policy_known(bool by_all);
-    /// Takes the size of the cluster, including this node.
-    void note_members(std::size_t count);
+    /// Takes the members that count for a majority.
+    void note_voters(std::vector<cluster::NodeId> voters);
     /// Keeps the recovered replicas from running their queues until on_joined(), and lets them stand
     /// for election late. They may refer to definitions that a restored cluster has lost.
     void hold_shards();

@@ -156,7 +156,7 @@ public:
         changes_.on_leading();
     }
     void note_policy_known(bool by_all) { core_.all_replicate_by_policy = by_all; }
-    void note_members(std::size_t count) { peers_.note_members(count); }
+    void note_voters(std::vector<cluster::NodeId> voters) { peers_.note_voters(std::move(voters)); }
     void hold_shards() { shards_.await_join(); }
     void on_joined(Time now) {
         core_.now = now;

@@ -452,6 +452,7 @@ void ClusterServer::Node::publish_status() {
             if (formation_->peers().is_linked(id)) out.links.push_back(id);
             const auto peer = formation_->peers().peer(id);
             const auto role = membership_->configuration().role_of(id);
+            if (role == cluster::Role::voter) out.voters.push_back(id);
             out.nodes.push_back(
                 {to_text(id),
                  peer ? peer->name : to_text(id),

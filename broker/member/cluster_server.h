@@ -44,6 +44,8 @@ struct ClusterStatus {
     std::vector<cluster::NodeId> others;
     /// The members to which connections work in both directions, including this node.
     std::vector<cluster::NodeId> links;
+    /// Only these members count for a majority. A node under repair is also a standby, by a new ID.
+    std::vector<cluster::NodeId> voters;
     /// See Membership::leads_all_members().
     bool leads_all_members = false;
     /// The node was removed from its cluster.

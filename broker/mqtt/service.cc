@@ -42,7 +42,10 @@ public:
         hooks.peers = [this] { return node_.cluster_status()->others; };
         hooks.reaches_majority = [this] {
             const auto status = node_.cluster_status();
-            return 2 * status->links.size() > status->others.size() + 1;
+            const auto reached = std::ranges::count_if(status->voters, [&](cluster::NodeId id) {
+                return std::ranges::count(status->links, id) > 0;
+            });
+            return 2 * reached > std::ssize(status->voters);
         };
         hooks.arm = [this](Milliseconds time) {
             timer_.arm_at_latest(time, node_.clock.now().monotonic);

@@ -177,6 +177,7 @@ class Sample(unittest.TestCase):
     def test_scripts_that_await_no_replies(self):
         self.play(1, "place=replicated backlog=scripts event=stop")
         self.play(1, "place=replicated backlog=backend-scripts event=kill")
+        self.play(1, "place=two-shards backlog=scripts event=repair")
 
     def test_a_shovel_loses_its_destination(self):
         self.play(1, "mover=remote-shovel event=hang-and-kill")

@@ -77,9 +77,9 @@ RemoteNode& Peers::begin_stream(cluster::NodeId id, ByteView name) {
 }
 
 bool Peers::reaches_majority() const {
-    std::size_t reachable = 1;
-    for (const auto& [id, peer] : all()) reachable += peer->up ? 1 : 0;
-    return 2 * reachable > members_;
+    const auto reached = std::ranges::count_if(
+        voters_, [this](cluster::NodeId id) { return id == core_.node.id || reachable(id); });
+    return voters_.empty() || 2 * reached > std::ssize(voters_);
 }
 
 void Peers::end_stream(RemoteNode& peer) {

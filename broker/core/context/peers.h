@@ -35,9 +35,9 @@ public:
     amqp::AmqpError unreachable(const QueueEntry& queue) const;
     /// Returns true while a node has so many unanswered publishes that publishers stay throttled.
     bool any_behind() const;
-    /// Returns true if this node and those to which it has a stream are most of the cluster.
+    /// Returns true if this node and those to which it has a stream are most of the voters.
     bool reaches_majority() const;
-    void note_members(std::size_t count) { members_ = count; }
+    void note_voters(std::vector<cluster::NodeId> voters) { voters_ = std::move(voters); }
 
     /// Ends the previous stream, if there is one, and sends the greeting.
     RemoteNode& begin_stream(cluster::NodeId id, ByteView name);
@@ -66,7 +66,7 @@ private:
 
     CoreContext& core_;
     PeerListener& listener_;
-    std::size_t members_ = 1;
+    std::vector<cluster::NodeId> voters_;
     std::map<cluster::NodeId, std::unique_ptr<RemoteNode>> peers_;
 };
 
