@@ -36,9 +36,10 @@ inline constexpr std::uint64_t kWillEpochMargin = std::uint64_t{2000} << kWillEp
 inline constexpr ShortView kWillUpdateType = "update";
 /// The queues of stored sessions have this prefix.
 inline constexpr ByteView kSessionQueuePrefix = "mqtt-subscription-";
-/// With this in its reserved field, a queue.delete with if-unused also fails if anyone has
-/// declared or left the queue since the sender's consumer left. Such a client may rely on it.
-inline constexpr std::uint16_t kDeleteIfLeftLast = 0xFFFF;
+/// This value in the reserved field marks a method of an MQTT session. Its queue.delete with
+/// if-unused ends a shared subscription, and needs no permission. That fails if another member has
+/// left later, or has declared the queue on a channel that is still open.
+inline constexpr std::uint16_t kByGroupMember = 0xFFFF;
 /// The queues in which wills wait for their delay have this prefix.
 inline constexpr ByteView kWillQueuePrefix = "mqtt-will-";
 /// The queues of shared subscriptions have that prefix and this suffix.

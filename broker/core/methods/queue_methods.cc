@@ -130,6 +130,17 @@ Done check_purpose(
             declare.queue)};
 }
 
+void note_joining(Queue& queue, const ChannelState& channel, const amqp::QueueDeclare& method) {
+    if (channel.session->traits.stores_state || method.reserved_1 == kByGroupMember)
+        queue.joining = key_of(channel);
+}
+
+/// Returns true if another member of a shared subscription may rely on its queue.
+bool has_other_member(Sessions& sessions, const SessionState& session, const Queue& queue) {
+    const ChannelState* const joining = sessions.find_channel(queue.joining);
+    return queue.last_left_by != session.number || (joining && joining->session != &session);
+}
+
 /// An MQTT client takes its ID over from a node that has not answered the claim.
 Done delete_overtaken(
     ClusterChanges& changes, Sessions& sessions, ChannelState& channel, const QueueEntry& queue) {
@@ -274,7 +285,7 @@ Done QueueMethods::declare_passive(ChannelState& channel, const amqp::QueueDecla
     Queue* const queue = (*found)->here.get();
     if (!queue) return remote_.declare(channel, **found, method.no_wait);
     queue_limits_.touch(*queue);
-    queue->last_left_by = 0;
+    note_joining(*queue, channel, method);
     channel.last_queue = method.queue;
     sessions_.reply_unchanged(channel, queue->persistent, method.no_wait, declare_ok(*queue));
     return {};
@@ -343,7 +354,7 @@ Done QueueMethods::answer(ChannelState& channel, const amqp::QueueDeclare& metho
     // The client takes it for a new queue, which waits for its first consumer.
     if (std::exchange(queue->here->awaits_auto_delete, false)) queue->here->had_consumer = false;
     queue_limits_.touch(*queue->here);
-    queue->here->last_left_by = 0;
+    note_joining(*queue->here, channel, method);
     channel.last_queue = method.queue;
     sessions_.reply_unchanged(channel, queue->persistent, method.no_wait, declare_ok(*queue->here));
     return {};
@@ -377,9 +388,10 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
     SessionState& session = *channel.session;
     const Bytes stripped = without_line_ends(*name);
     QueueEntry* const entry = session.vhost->find_queue(stripped);
+    const bool ends_group = method.reserved_1 == kByGroupMember;
     // A session that stores state deletes its leftovers at each start. There are seldom any, and
     // each check may cost a request to a login backend.
-    if (entry || method.if_empty || !session.traits.stores_state)
+    if (!session.traits.stores_state || (!ends_group && (entry || method.if_empty)))
         LVT_TRY(check_right(core_.topology, session, Right::configure, "queue", stripped));
     if (!entry) {
         sessions_.reply_unchanged(channel, true, method.no_wait, amqp::QueueDeleteOk{0});
@@ -401,8 +413,8 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
     };
     // As in RabbitMQ, a stream ignores both conditions and reports no messages.
     const std::uint64_t ready = queue.stream ? 0 : listed_ready(queue);
-    const bool is_used = !queue.consumers.empty() || (method.reserved_1 == kDeleteIfLeftLast &&
-                                                      queue.last_left_by != session.number);
+    const bool is_used =
+        !queue.consumers.empty() || (ends_group && has_other_member(sessions_, session, queue));
     if (method.if_unused && !queue.stream && is_used) return refuse("in use");
     if (method.if_empty && (ready > 0 || has_hidden_messages(core_, queue)))
         return refuse("not empty");

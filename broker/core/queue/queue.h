@@ -214,8 +214,10 @@ struct Queue {
     std::uint64_t unacked_body_bytes = 0;
     QueueStats stats;
     Sampled sampled;
-    /// This is SessionState::number of the consumer that has left last. A declaration resets it.
+    /// This is SessionState::number of the consumer that has left last, or 0.
     std::uint64_t last_left_by = 0;
+    /// An MQTT session has declared the queue on this channel, which it closes once it consumes.
+    ChannelKey joining;
     bool had_consumer = false;
     bool has_exclusive_consumer = false;
     /// In the list of queues that have something to hand out at the end of the turn.

@@ -1,5 +1,6 @@
 #include "broker/core/remote/remote_queues.h"
 
+#include "broker/core/api/tables.h"
 #include "broker/core/context/await_ack_barrier.h"
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
@@ -127,6 +128,7 @@ Done RemoteQueues::declare(ChannelState& channel, const QueueEntry& queue, bool 
     amqp::QueueDeclare passive;
     passive.queue = queue.name;
     passive.passive = true;
+    if (channel.session->traits.stores_state) passive.reserved_1 = kByGroupMember;
     Done asked = forward_method(channel, queue, std::move(passive), silent);
     if (!asked.has_error()) channel.last_queue = queue.name;
     return asked;

@@ -253,8 +253,8 @@ void Session::apply(const ChannelFailed& failed) {
     const CoreLink::Done done = context_.link.on_failure(failed.channel);
     if (state_ > State::running) return;
     // After a refusal, a session starts without its queue or drops a stored subscription. The
-    // failure of a login backend must do neither. It may leave the queue of an abandoned group.
-    if (is_backend_outage(failed.error->text) && failed.channel != kGroupChannel) {
+    // failure of a login backend must do neither.
+    if (is_backend_outage(failed.error->text)) {
         context_.fail(Reason::server_unavailable, failed.error->reply_text());
         if (state_ < State::running) return;
     }

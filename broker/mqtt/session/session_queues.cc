@@ -1,7 +1,6 @@
 // These parts of SessionQueues handle SUBSCRIBE and UNSUBSCRIBE.
 #include "broker/mqtt/session/session_queues.h"
 
-#include "broker/auth/backend_outage.h"
 #include "broker/core/api/tables.h"
 #include "broker/mqtt/codec.h"
 #include "broker/mqtt/mapping/names.h"
@@ -244,15 +243,12 @@ void SessionQueues::on_group(bool is_abandoned) {
     amqp::QueueDelete remove;
     remove.queue = shared_declaration(change_->left_groups.back()).queue;
     remove.if_unused = true;
-    remove.reserved_1 = kDeleteIfLeftLast;
+    remove.reserved_1 = kByGroupMember;
     change_->left_groups.pop_back();
     if (!is_abandoned) return finish_change();
     // The deletion fails if a clean session is a member, or any has joined since the search.
-    const Done go_on = [this](const amqp::AmqpError* error) {
-        if (!ends_groups_) return;
-        // Each further group could wait for the backend's timeout again.
-        if (error && is_backend_outage(error->text)) change_->left_groups.clear();
-        finish_change();
+    const Done go_on = [this](const amqp::AmqpError* /*in_use*/) {
+        if (ends_groups_) finish_change();
     };
     context_.link.perform(std::move(remove), go_on, kGroupChannel);
 }

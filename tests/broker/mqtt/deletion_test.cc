@@ -139,6 +139,19 @@ TEST_P(MqttDeletionTest, ATakeoverLetsASessionFinishTheInputBehindTheDeletionOfI
     EXPECT_EQ(observer.take_bodies(), std::vector<Bytes>{"bye"});
 }
 
+TEST_P(MqttDeletionTest, AGroupStaysForAMemberThatHasJoinedAndGoneOfflineSinceTheSearch) {
+    cluster_.client(0).declare_queue(1, "group");
+    SimClient& leaving = cluster_.client(GetParam());
+    SimClient& joining = cluster_.client(0);
+    for (SimClient* const member : {&leaving, &joining}) {
+        member->consume(1, "group", true);
+        member->call<amqp::BasicCancelOk>(1, amqp::BasicCancel{"ctag", false});
+    }
+    leaving.send(1, amqp::QueueDelete{kByGroupMember, "group", true, false, false});
+    cluster_.advance(500ms);
+    EXPECT_EQ(leaving.expect<amqp::ChannelClose>().reply_code, 406);
+}
+
 TEST_P(MqttDeletionTest, ATakeoverKeepsASubscriptionBehindTheDeletionOfAGroup) {
     subscribe_and_leave("first");
     LeavingMember member;

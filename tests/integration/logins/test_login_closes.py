@@ -222,7 +222,7 @@ class Closes(ClosesCase):
 
 
 class EndOfGroup(ClosesCase):
-    """The service holds one step of bob, while guest joins or leaves the group."""
+    """The service holds the checks of bob, while a shared subscription loses its last member."""
 
     GROUP = "$share/g/jobs"
     QUEUE = "mqtt-subscription-g/jobs-shared"
@@ -235,47 +235,28 @@ class EndOfGroup(ClosesCase):
             user, clean=False, login=(user, password), properties={"session-expiry": 3600}))
         return client
 
-    def end_group_after(self, action):
+    def leave(self, member):
+        member.send(self.UNSUBSCRIBE)
+        member.expect(mqtt_wire.UNSUBACK)
+        return self.QUEUE in [queue["name"] for queue in self.get("/queues")]
+
+    def test_the_end_needs_no_answer_from_the_service(self):
         leaving = self.member("bob", "pw-bob")
         leaving.subscribe({self.GROUP: 1})
-        self.send_unanswered(leaving, self.UNSUBSCRIBE, "resource")
-        action()
-        self.channel.basic_publish("amq.topic", "jobs", b"job", PERSISTENT)
-        self.service.released.set()
-        leaving.expect(mqtt_wire.UNSUBACK)
-
-    def test_the_queue_stays_for_a_member_that_joins_and_goes_offline(self):
-        def join():
-            joining = self.member("guest", "guest")
-            joining.subscribe({self.GROUP: 1})
-            joining.close()
-            eventually(lambda: len(self.get("/connections")) == 2)
-
-        self.end_group_after(join)
-        self.assertEqual(1, depth(self.channel, self.QUEUE))
-
-    def test_the_queue_stays_for_a_member_that_has_only_declared_it(self):
-        self.end_group_after(lambda: self.channel.queue_declare(self.QUEUE, passive=True))
-        self.assertEqual(1, depth(self.channel, self.QUEUE))
-
-    def test_an_outage_leaves_the_queue_and_keeps_the_member_connected(self):
-        leaving = self.member("bob", "pw-bob")
-        leaving.subscribe({self.GROUP: 1})
-        self.service.answer = lambda kind, fields: (500, "")
-        self.ctl("clear_auth_backend_cache")
-        leaving.send(self.UNSUBSCRIBE + b"\xc0\0")
-        leaving.expect(mqtt_wire.UNSUBACK)
-        leaving.expect(mqtt_wire.PINGRESP)
+        # An AMQP client that looks at the queue is no member.
         self.assertEqual(0, depth(self.channel, self.QUEUE))
+        self.service.holds = lambda kind, fields: True
+        self.ctl("clear_auth_backend_cache")
+        self.assertFalse(self.leave(leaving))
 
-    def test_a_member_declares_the_queue_again_if_it_ends_before_the_binding(self):
+    def test_the_queue_stays_for_a_member_that_is_joining(self):
         leaving, joining = self.member("guest", "guest"), self.member("bob", "pw-bob")
         leaving.subscribe({self.GROUP: 1})
         self.send_unanswered(joining, joining.subscribe_bytes({self.GROUP: 1}))
-        leaving.send(self.UNSUBSCRIBE)
-        leaving.expect(mqtt_wire.UNSUBACK)
+        self.assertTrue(self.leave(leaving))
         self.service.released.set()
         self.assertEqual(1, joining.expect(mqtt_wire.SUBACK).body[-1])
+        self.assertFalse(self.leave(joining))
 
 
 class DelayedWillsInCluster(ClosesCase):
