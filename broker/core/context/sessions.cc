@@ -29,9 +29,8 @@ void drop_settles(ChannelState& channel) {
 
 /// A later command may need the result of a method, or rely on the condition of a deletion.
 bool may_have_dependents(const LaneCommand& command) {
-    if (const auto* const deletion = method_as<amqp::QueueDelete>(command))
-        return deletion->if_empty || deletion->if_unused;
-    return !method_as<amqp::QueuePurge>(command);
+    return is_conditional_deletion(command) ||
+           (!method_as<amqp::QueueDelete>(command) && !method_as<amqp::QueuePurge>(command));
 }
 
 /// The commands behind a method that has lacked a permission may depend on it, as on a declaration.
@@ -69,6 +68,17 @@ void note_dropped_will(SessionState& session, const LaneCommand& dropped) {
 
 using amqp::AmqpError;
 using amqp::ReplyCode;
+
+bool is_conditional_deletion(const LaneCommand& command) {
+    const auto* const deletion = method_as<amqp::QueueDelete>(command);
+    return deletion && (deletion->if_empty || deletion->if_unused);
+}
+
+bool may_remove_messages(const LaneCommand& command) {
+    return method_as<amqp::QueueDelete>(command) || method_as<amqp::QueuePurge>(command) ||
+           method_as<amqp::QueueUnbind>(command) || method_as<amqp::ExchangeDelete>(command) ||
+           method_as<amqp::ExchangeUnbind>(command) || std::holds_alternative<Consume>(command);
+}
 
 Sessions::Sessions(CoreContext& core, std::size_t lanes, SessionListener& listener)
     : core_(core), listener_(listener), sessions_(lanes + 1) {
@@ -140,6 +150,7 @@ void Sessions::drain_deferred(SessionState& session, ChannelId id) {
         for (ChannelState* channel = session.channel(id);
              channel && !channel->deferred.empty() && !session.closing;
              channel = session.channel(id)) {
+            if (channel->remote && channel->remote->awaits_guard()) drop_guarded(*channel);
             const std::size_t before = channel->deferred.size();
             const std::uint64_t proposal = session.last_proposal;
             resume(*channel);
@@ -150,7 +161,7 @@ void Sessions::drain_deferred(SessionState& session, ChannelId id) {
                 return;
             }
             // A command that would wait again, such as a basic.get, is dropped.
-            if (!channel || channel->deferred.size() < before) continue;
+            if (!channel || channel->deferred.size() < before || before == 0) continue;
             const LaneCommand& dropped = channel->deferred.front();
             const bool is_publish = std::holds_alternative<Publish>(dropped);
             const bool is_unchecked = channel->parked == ParkReason::access &&
@@ -164,13 +175,22 @@ void Sessions::drain_deferred(SessionState& session, ChannelId id) {
                 deny_close(key_of(*channel), kPublishesInDoubt);
             if (is_publish && std::get<Publish>(dropped).is_will)
                 session.close_denial = SessionClosed::kWillDropped;
+            const bool is_guard = is_conditional_deletion(dropped);
             channel->deferred.pop_front();
+            if (is_guard) drop_guarded(*channel);
             if (has_dependents) drop_dependents(*channel, core_.stopping);
             if (is_publish) drop_table_writes(*channel);
             if (is_publish && !std::exchange(has_dropped_publish, true)) drop_settles(*channel);
             channel->parked = ParkReason::none;
         }
     });
+}
+
+void Sessions::drop_guarded(ChannelState& channel) {
+    // A client that has exited could not learn that its clean-up is incomplete.
+    if (!channel.session->stats->awaits_close_ok) return;
+    if (std::erase_if(channel.deferred, may_remove_messages) > 0)
+        deny_close(key_of(channel), kNotDeleted);
 }
 
 void Sessions::forget_session(const ChannelKey& key) {

@@ -18,6 +18,12 @@ namespace lvt::broker {
 // These are the reasons for Sessions::deny_close.
 inline constexpr const char* kPublishesInDoubt = "published messages may not have been stored";
 inline constexpr const char* kAcksInDoubt = "acknowledged messages may be delivered again";
+inline constexpr const char* kNotDeleted = "a queue was not deleted";
+
+bool is_conditional_deletion(const LaneCommand& command);
+/// Returns true for a deletion, purge or unbind, and for a new consumer, whose end would delete an
+/// auto-delete queue.
+bool may_remove_messages(const LaneCommand& command);
 
 class SessionListener {
 public:
@@ -135,6 +141,8 @@ public:
     bool deferred(ChannelState& channel, Command& command);
     void run_deferred(ChannelState& channel);
     void drain_deferred(SessionState& session, ChannelId id);
+    /// Drops the removals behind a conditional deletion whose result a close does not wait for.
+    void drop_guarded(ChannelState& channel);
     /// Pauses the channel. resume() runs the command again, ahead of the deferred ones.
     void park(ChannelState& channel, LaneCommand command, ParkReason reason);
     /// Parks the command until the queue can deliver, or has read messages from the store.

@@ -80,8 +80,8 @@ bool wait_for_consumers(
     return true;
 }
 
-/// If a close does not wait for the method (LeaderWait::wait_with_close), the later methods still
-/// run, but the close fails.
+/// If a close does not wait for the method (LeaderWait::wait_with_close), it is skipped, and the
+/// close fails.
 template <class M>
 Done wait_or_skip(
     Sessions& sessions, ChannelState& channel, Queue& queue, const M& method, const char* doubt) {
@@ -423,9 +423,10 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
                             is_fenced(core_.topology, *entry) &&
                             !has_foreign_fence(core_.topology, *entry);
     if ((method.if_empty || method.if_unused) && !is_hurried) {
-        if (changes_.must_wait_to_judge(queue, method.if_unused))
-            return wait_or_skip(
-                sessions_, channel, *entry->here, method, "a queue was not deleted");
+        if (changes_.must_wait_to_judge(queue, method.if_unused)) {
+            if (sessions_.is_draining()) sessions_.drop_guarded(channel);
+            return wait_or_skip(sessions_, channel, *entry->here, method, kNotDeleted);
+        }
         if (!changes_.can_judge(*entry)) return no_majority_error();
     }
     // A large number of bindings is removed over several turns first, so that no client sees a

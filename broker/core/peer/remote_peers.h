@@ -343,6 +343,8 @@ struct RemoteChannel {
     ConsumerSlot asked_slot = 0;
     /// The client does not want to know.
     bool silent = false;
+    /// The method is a deletion with a condition, which guards the removals behind it.
+    bool is_guard = false;
     /// The answer where the node goes down instead; null: the channel fails.
     std::unique_ptr<amqp::Method> if_lost;
     /// Where another node comes to serve the queue instead: what that one is asked. Nothing: it cannot be.
@@ -359,6 +361,7 @@ struct RemoteChannel {
         }
         return nullptr;
     }
+    bool awaits_guard() const { return asked && is_guard; }
     RemoteConsumer* consumer(ConsumerSlot slot) {
         return slot < consumers.size() ? &consumers[slot] : nullptr;
     }

@@ -17,6 +17,10 @@ constexpr Milliseconds kDeletionRetry{50};
 /// A close waits this long for a deletion, purge or commit. That covers an election and the wait
 /// for consumers.
 constexpr Milliseconds kMethodTimeout{5000};
+/// The commit of a client that has exited gets only this long, because the connection still holds
+/// its exclusive queues and deliveries when the program is started again.
+constexpr Milliseconds kExitTimeout{250};
+constexpr Milliseconds kCloseCheckInterval{50};
 
 /// Returns true if the channel waits for a queue or its leader, and has yet to delete or purge a
 /// queue with no-wait.
@@ -33,6 +37,16 @@ bool has_removal(const Topology& topology, const ChannelState& channel) {
     if (asks && remote->again && is_removal(*remote->again)) return true;
     return (asks || channel.parked == ParkReason::queue || channel.parked == ParkReason::leader) &&
            std::ranges::any_of(channel.deferred, is_removal);
+}
+
+/// Returns true if a removal waits behind a conditional deletion, whose refusal must stop it.
+bool has_guarded_removal(const ChannelState& channel) {
+    bool has_guard = channel.remote && channel.remote->awaits_guard();
+    for (const LaneCommand& command : channel.deferred) {
+        if (has_guard && may_remove_messages(command)) return true;
+        has_guard |= is_conditional_deletion(command);
+    }
+    return false;
 }
 
 /// Returns true if the channel may have an unfinished basic.get that removes its message at once.
@@ -105,14 +119,15 @@ bool LeaderWait::wait_with_commit(ChannelState& channel) {
 }
 
 bool LeaderWait::has_pending_method(const SessionState& session) const {
-    // Once the client has gone, a late removal would take the messages of the next program, and
-    // that program would find the connection's exclusive queues and consumers in its way.
-    if (!session.stats->awaits_close_ok) return false;
     if (core_.stopping || session.closing || !peers_.reaches_majority()) return false;
+    const bool has_exited = !session.stats->awaits_close_ok;
     bool commits = false;
     bool gets = false;
     for (const auto& [id, channel] : session.channels) {
-        if (has_removal(core_.topology, *channel)) return true;
+        // Once the client has gone, a late removal would take the messages of the next program.
+        if (has_exited && std::ranges::any_of(channel->deferred, may_remove_messages)) return false;
+        if (has_removal(core_.topology, *channel)) return !has_exited;
+        if (core_.clustered() && has_guarded_removal(*channel)) return true;
         commits = commits || has_uncommitted_acks(*channel);
         gets = gets || has_auto_ack_get(*channel);
     }
@@ -121,8 +136,8 @@ bool LeaderWait::has_pending_method(const SessionState& session) const {
 }
 
 std::optional<Milliseconds> LeaderWait::next_close_deadline() const {
-    const std::optional<Milliseconds> since = sessions_.oldest_close(ParkReason::queue);
-    return since ? std::optional(*since + kMethodTimeout) : std::nullopt;
+    if (!sessions_.oldest_close(ParkReason::queue)) return std::nullopt;
+    return core_.now.monotonic + kCloseCheckInterval;
 }
 
 void LeaderWait::resume_closes() {
@@ -132,7 +147,10 @@ void LeaderWait::resume_closes() {
     });
     sessions_.at_once([this] {
         sessions_.resume_closes(ParkReason::queue, [this](const ParkedClose& close) {
-            return close.since + kMethodTimeout <= core_.now.monotonic;
+            const SessionState* const session = sessions_.find(close.lane, close.command.session);
+            const bool is_awaited = session && session->stats->awaits_close_ok;
+            return close.since + (is_awaited ? kMethodTimeout : kExitTimeout) <=
+                   core_.now.monotonic;
         });
     });
 }

@@ -36,8 +36,8 @@ public:
     /// Returns true, and parks tx.commit, if one of the transaction's queues has no leader.
     bool wait_with_commit(ChannelState& channel);
     /// Returns true, and parks the close, if it would discard publishes that wait for a leader.
-    /// If the client awaits close-ok, the close also waits for the acks of a commit, and for a
-    /// deletion or purge with no-wait.
+    /// It also waits for the acks of a commit and, if the client awaits close-ok, for a deletion or
+    /// purge with no-wait.
     bool wait_with_close(SessionState& session, CloseSession& command);
     /// Runs the closes whose deletions, purges and commits have ended, or have taken too long.
     void resume_closes();

@@ -33,22 +33,6 @@ bool is_awaited_only_by_close(const ChannelState& channel) {
            !session.closing;
 }
 
-/// Drops the channel's deferred deletions, purges, unbinds and new consumers, because a method
-/// before them has failed. A script may rely on that method's condition to guard them.
-void drop_removals(ChannelState& channel) {
-    std::erase_if(channel.deferred, [](const LaneCommand& command) {
-        const auto* const perform = std::get_if<Perform>(&command);
-        // The end of a new consumer would delete an auto-delete queue.
-        if (!perform) return std::holds_alternative<Consume>(command);
-        const amqp::Method& method = *perform->method;
-        return std::holds_alternative<amqp::QueueDelete>(method) ||
-               std::holds_alternative<amqp::QueuePurge>(method) ||
-               std::holds_alternative<amqp::QueueUnbind>(method) ||
-               std::holds_alternative<amqp::ExchangeDelete>(method) ||
-               std::holds_alternative<amqp::ExchangeUnbind>(method);
-    });
-}
-
 /// Gives up the session's methods at `peer` that only its close awaits. Returns true if it had any.
 bool skip_unawaited(SessionState& session, const RemoteNode& peer) {
     bool has_any = false;
@@ -394,7 +378,8 @@ void RemoteAnswers::lose_place(RemoteNode& peer, const ChannelKey& key) {
 
 void RemoteAnswers::fail_asked(ChannelState& channel) {
     if (is_awaited_only_by_close(channel)) {
-        drop_removals(channel);
+        // A script may rely on the failed method's condition to guard them.
+        std::erase_if(channel.deferred, may_remove_messages);
         return answer_asked(channel, nullptr);
     }
     RemoteChannel& remote = *channel.remote;

@@ -100,6 +100,7 @@ void RemoteQueues::await_answer(
     remote.asked_method = M::kMethodId;
     remote.asked_slot = 0;
     remote.silent = silent;
+    remote.is_guard = false;
     remote.if_lost.reset();
     remote.again.reset();
     remote.when_gone.reset();
@@ -118,8 +119,10 @@ Done RemoteQueues::forward_method(
         again = perform_again(channel, std::move(same));
     }
     if (!place) return leader_wait_.wait(channel, queue, std::move(again));
-    send_method(*place, std::move(method));
     await_answer<M>(channel, *place->peer, queue.uid, silent);
+    if constexpr (std::is_same_v<M, amqp::QueueDelete>)
+        channel.remote->is_guard = method.if_empty || method.if_unused;
+    send_method(*place, std::move(method));
     channel.remote->again = std::move(again);
     return {};
 }

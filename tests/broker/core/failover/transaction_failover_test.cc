@@ -137,7 +137,15 @@ TEST_P(CommitBeforeClose, ACloseWaitsForTheAcksOfAllCommits) {
     expect_depths(1, 2);
 }
 
-TEST_P(CommitBeforeClose, AClientThatHasExitedHoldsNoJobWhileItsCommitWaits) {
+TEST_P(CommitBeforeClose, TheCommitOfAClientThatHasExitedAppliesItsAcks) {
+    finish_jobs(1);
+    nodes.run();
+    client.drop();
+    pass(200);
+    expect_depths(2, 1);
+}
+
+TEST_P(CommitBeforeClose, AClientThatHasExitedHoldsItsJobsOnlyBrieflyWhileItsCommitWaits) {
     ASSERT_TRUE(client.get(1, "q", false) && client.get(1, "q", false));
     nodes.mute(2, 0);
     nodes.mute(2, 1);
@@ -146,7 +154,7 @@ TEST_P(CommitBeforeClose, AClientThatHasExitedHoldsNoJobWhileItsCommitWaits) {
     client.send(1, amqp::TxCommit{});
     nodes.run();
     client.drop();
-    pass(100);
+    pass(350);
     EXPECT_EQ(nodes.node(0).queue("q").messages_ready, 3U);
 }
 

@@ -112,6 +112,44 @@ TEST_P(WaitingDeletionTest, AForwardedRefusalGuardsTheRemovalsBehindIt) {
     EXPECT_EQ(rest("results").size(), 2U);
 }
 
+TEST_P(WaitingDeletionTest, ACloseThatCannotWaitForAGuardDropsTheRemovalsBehindIt) {
+    publish_numbers(home, "work", 0, 1);
+    publish_numbers(home, "results", 0, 1);
+    pass(100);
+    // The client's node reaches one voter of three.
+    nodes.node(1).core().note_voters({cluster::NodeId(2), cluster::NodeId(8), cluster::NodeId(9)});
+    nodes.stall(0, 1);
+    retire_and_close(client);
+    pass(10);
+    nodes.unstall_all();
+    pass(1000);
+    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
+    EXPECT_EQ(rest("results").size(), 2U);
+}
+
+TEST_P(WaitingDeletionTest, AnUnreplicatedQueueGuardsTheRemovalsBehindItsDeletion) {
+    home.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "local"});
+    ASSERT_FALSE(entry(0, "local").replicated);
+    publish_numbers(home, "local", 0, 1);
+    publish_numbers(home, "results", 0, 1);
+    const auto clean_up = [this](SimClient& script) {
+        pass(100);
+        nodes.stall(0, 1);
+        script.send(1, amqp::QueueDeclare{.queue = "local", .passive = true, .no_wait = true});
+        script.send(1, amqp::QueueDelete{.queue = "local", .if_empty = true, .no_wait = true});
+        script.send(1, amqp::QueuePurge{.queue = "results", .no_wait = true});
+        script.send(0, amqp::ConnectionClose{});
+        pass(10);
+        nodes.unstall_all();
+        pass(1000);
+        script.expect<amqp::ConnectionCloseOk>();
+        return nodes.node(2).queue("results").messages_ready;
+    };
+    EXPECT_EQ(clean_up(client), 1U);
+    ASSERT_TRUE(home.get(1, "local", true));
+    EXPECT_EQ(clean_up(nodes.client(1)), 0U);
+}
+
 TEST_P(WaitingDeletionTest, ARefusalAfterAWaitAtTheLeaderFailsTheChannelAndTheClose) {
     publish_numbers(home, "results", 0, 1);
     pass(100);
