@@ -51,12 +51,8 @@ class Connection:
         """Returns the reply. For a publish with a confirm, that is the ack or the nack."""
         fields = fields or {}
         method = codec.METHODS[name]
-        if not self.has_channel:
-            self._reset_channel()
-            self._send(1, "channel.open", {})
-            self._await("channel.open-ok")
-            self.has_channel = True
-        self._send(1, name, fields, self._content(properties, body) if method.has_content else b"")
+        self._open_channel()
+        self._write(self._request(name, fields, properties, body))
         if method.has_content and self.confirms:
             return self._await("basic.ack", "basic.nack")
         if method.replies and not (fields.get("no-wait") or fields.get("nowait")):
@@ -71,6 +67,11 @@ class Connection:
         self.is_transactional |= name == "tx.select"
         self.has_channel = name != "channel.close"
         return reply
+
+    def pipeline(self, calls):
+        """Sends each tuple of arguments for call() in one write. Only the end may follow."""
+        self._open_channel()
+        self._write(b"".join(self._request(*call) for call in calls))
 
     def next_delivery(self):
         return self.deliveries.popleft() if self.deliveries else self._await("basic.deliver")
@@ -88,6 +89,13 @@ class Connection:
         self.is_open = False
         self.socket.close()
 
+    def _open_channel(self):
+        if not self.has_channel:
+            self._reset_channel()
+            self._send(1, "channel.open", {})
+            self._await("channel.open-ok")
+            self.has_channel = True
+
     def _reset_channel(self):
         self.confirms = False
         self.is_transactional = False
@@ -100,8 +108,12 @@ class Connection:
             b"".join(codec.frame(codec.BODY, 1, data[at:at + step])
                      for at in range(0, len(data), step))
 
-    def _send(self, channel, name, fields, content=b""):
-        self._write(codec.frame(codec.METHOD, channel, codec.encode_method(name, fields)) + content)
+    def _request(self, name, fields, properties=None, body=""):
+        content = self._content(properties, body) if codec.METHODS[name].has_content else b""
+        return codec.frame(codec.METHOD, 1, codec.encode_method(name, fields)) + content
+
+    def _send(self, channel, name, fields):
+        self._write(codec.frame(codec.METHOD, channel, codec.encode_method(name, fields)))
 
     def _write(self, data):
         try:

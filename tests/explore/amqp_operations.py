@@ -1,5 +1,7 @@
 """Operations over AMQP, from the methods of the specification."""
 
+import contextlib
+
 from amqp_client import Refused
 from amqp_codec import METHODS
 from operation import field_for
@@ -10,11 +12,9 @@ ROWS = [name for name, method in METHODS.items() if method.from_client and not (
 SUBJECTS = {"queue.declare": "queue", "exchange.declare": "exchange"}
 
 
-def send(run, connection, name, fixed=None):
-    """Sends the method with generated fields. Returns whether it was accepted."""
+def generate(run, connection, name, fixed=None):
+    """Records a method with generated fields, and returns the arguments for Connection.call()."""
     values, method = run.values, METHODS[name]
-    if not connection or not connection.is_open:
-        return False
     values.subject = SUBJECTS.get(name)
     fields = {field: values.typed(
         "exchange" if field == "destination" else field_for(values.subject, field), kind)
@@ -24,8 +24,15 @@ def send(run, connection, name, fixed=None):
     fields.update(fixed or {})
     content = (values.properties(), values.text("body")) if method.has_content else ()
     run.record(connection.label, name, {key: one for key, one in fields.items() if one}, *content)
+    return name, fields, *content
+
+
+def send(run, connection, name, fixed=None):
+    """Returns whether the method was accepted."""
+    if not connection or not connection.is_open:
+        return False
     try:
-        reply = connection.call(name, fields, *content)
+        reply = connection.call(*generate(run, connection, name, fixed))
     except Refused as refusal:
         return run.outcome("amqp " + name, False, str(refusal))
     return run.outcome("amqp " + name, True, reply.name)
@@ -35,6 +42,22 @@ def perform(run, name):
     """Returns whether the operation has created an object."""
     connection = run.connection(run.values.text("vhost"))
     return send(run, connection, name) and name in SUBJECTS
+
+
+def run_script(run, ending):
+    """Sends methods without awaiting a reply, and then closes the connection or exits."""
+    values = run.values
+    connection = run.connection(values.text("vhost"))
+    if not connection:
+        return
+    names = values.rng.choices(ROWS + ["basic.publish"] * 5, k=values.rng.randint(2, 8))
+    calls = [generate(run, connection, name, {
+        field: True for field in ("no-wait", "nowait") if field in METHODS[name].fields})
+        for name in names]
+    run.record(connection.label, "awaits none of these replies, and ends with", ending)
+    with contextlib.suppress(Refused):
+        connection.pipeline(calls)
+    connection.close() if ending == "close" else connection.drop()
 
 
 def use_queue(run):

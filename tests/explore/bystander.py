@@ -1,5 +1,7 @@
 """The queues of a client that no generated operation names. Nothing may change them."""
 
+import contextlib
+
 from amqp_client import Refused
 from finding import Finding, eventually, short
 from http_client import path_of
@@ -39,6 +41,19 @@ class Bystander:
         except Refused as refusal:
             return f"the bystander cannot publish at {node.name}: {refusal}"
         return None
+
+    def try_guarded_purge(self, node, guard_node):
+        """Runs a script whose purge stands behind a deletion that must be refused."""
+        # An alarm may refuse any step.
+        with contextlib.suppress(Refused), guard_node.connect(VHOST) as owner:
+            guard = owner.call("queue.declare", {"queue": ""}).fields["queue"]
+            owner.call("confirm.select")
+            if owner.call("basic.publish", {"routing-key": guard}).name == "basic.ack":
+                with node.connect(VHOST) as script:
+                    script.pipeline([
+                        ("queue.delete", {"queue": guard, "if-empty": True, "no-wait": True}),
+                        ("queue.purge", {"queue": "classic", "no-wait": True})])
+            owner.call("queue.delete", {"queue": guard})
 
     def check(self, node, queues=QUEUES):
         """Each queue has every confirmed message once and unchanged, and no foreign one."""

@@ -47,7 +47,9 @@ def _explore(run, witness, steps, exits_only):
         try:
             if step % STEPS_BETWEEN_REPAIRS == 0:
                 furnish(run)
-                witness.publish(run.nodes[step % len(run.nodes)], f"step {step}")
+                at = step % len(run.nodes)
+                witness.publish(run.nodes[at], f"step {step}")
+                witness.try_guarded_purge(run.nodes[at], run.nodes[at - 1])
             generator.perform(step)
         except Finding:
             if not exits_only:

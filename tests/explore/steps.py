@@ -48,6 +48,7 @@ class Steps:
         # Each entry has a weight, a function and its rows. Rows that take input come more often.
         groups = {
             "methods": (4, amqp_operations.perform, amqp_operations.ROWS),
+            "scripts": (1, amqp_operations.run_script, ["close", "exit"]),
             "routes that read": (2, http_operations.perform, [r for r in routes if r[0] == "G"]),
             "routes that write": (5, http_operations.perform, [r for r in routes if r[0] == "P"]),
             "routes that delete": (1, http_operations.perform, [r for r in routes if r[0] == "D"]),
