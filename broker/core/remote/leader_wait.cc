@@ -75,6 +75,18 @@ bool has_uncommitted_acks(const ChannelState& channel) {
     return false;
 }
 
+/// Guarded removals are dropped at the deadline, so each reply extends it for them.
+Milliseconds deadline_of(const ParkedClose& close, const SessionState& session) {
+    if (!session.stats->awaits_close_ok) return close.since + kExitTimeout;
+    Milliseconds since = close.since;
+    for (const auto& [id, channel] : session.channels) {
+        if (channel->remote && channel->remote->answered_at > since &&
+            has_guarded_removal(*channel))
+            since = channel->remote->answered_at;
+    }
+    return since + kMethodTimeout;
+}
+
 }  // namespace
 
 bool LeaderWait::return_to_origin(const ChannelState& channel) {
@@ -126,7 +138,7 @@ bool LeaderWait::has_pending_method(const SessionState& session) const {
     for (const auto& [id, channel] : session.channels) {
         // Once the client has gone, a late removal would take the messages of the next program.
         if (has_exited && std::ranges::any_of(channel->deferred, may_remove_messages)) return false;
-        if (has_removal(core_.topology, *channel)) return !has_exited;
+        if (!has_exited && has_removal(core_.topology, *channel)) return true;
         if (core_.clustered() && has_guarded_removal(*channel)) return true;
         commits = commits || has_uncommitted_acks(*channel);
         gets = gets || has_auto_ack_get(*channel);
@@ -148,9 +160,7 @@ void LeaderWait::resume_closes() {
     sessions_.at_once([this] {
         sessions_.resume_closes(ParkReason::queue, [this](const ParkedClose& close) {
             const SessionState* const session = sessions_.find(close.lane, close.command.session);
-            const bool is_awaited = session && session->stats->awaits_close_ok;
-            return close.since + (is_awaited ? kMethodTimeout : kExitTimeout) <=
-                   core_.now.monotonic;
+            return !session || deadline_of(close, *session) <= core_.now.monotonic;
         });
     });
 }

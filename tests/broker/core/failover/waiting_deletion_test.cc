@@ -150,6 +150,23 @@ TEST_P(WaitingDeletionTest, AnUnreplicatedQueueGuardsTheRemovalsBehindItsDeletio
     EXPECT_EQ(clean_up(nodes.client(1)), 0U);
 }
 
+TEST_P(WaitingDeletionTest, ACloseWaitsForGuardsAsLongAsTheyAreAnswered) {
+    pass(300);
+    nodes.stall(0, 1);
+    client.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true, .no_wait = true});
+    client.send(1, amqp::QueueDelete{.queue = "results", .if_empty = true, .no_wait = true});
+    client.send(1, amqp::QueuePurge{.queue = "q", .no_wait = true});
+    client.send(0, amqp::ConnectionClose{});
+    pass(3000);
+    nodes.unstall_all();
+    nodes.stall(2, 1);
+    pass(3000);
+    nodes.unstall_all();
+    pass(1000);
+    client.expect<amqp::ConnectionCloseOk>();
+    EXPECT_TRUE(rest().empty());
+}
+
 TEST_P(WaitingDeletionTest, ARefusalAfterAWaitAtTheLeaderFailsTheChannelAndTheClose) {
     publish_numbers(home, "results", 0, 1);
     pass(100);
