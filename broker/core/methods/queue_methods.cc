@@ -415,7 +415,8 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
     const std::uint64_t ready = queue.stream ? 0 : listed_ready(queue);
     const bool is_used =
         !queue.consumers.empty() || (ends_group && has_other_member(sessions_, session, queue));
-    if (method.if_unused && !queue.stream && is_used) return refuse("in use");
+    // A stream is the operator's, so no group ends it.
+    if (method.if_unused && (queue.stream ? ends_group : is_used)) return refuse("in use");
     if (method.if_empty && (ready > 0 || has_hidden_messages(core_, queue)))
         return refuse("not empty");
     // A client that has gone cannot wait. If no message is at stake, the fence is protection enough.

@@ -391,6 +391,14 @@ class Bindings(MqttCase):
         unsubscribe(self.client("second", **RESUMED), "$share/g/jobs")
         self.assertNotIn(name, self.queues())
 
+    def test_the_end_of_a_group_leaves_an_operators_stream(self):
+        self.done(201, "PUT", "/queues/%2F/mqtt-subscription-g%2Fjobs-shared",
+                  {"durable": True, "arguments": {"x-queue-type": "stream"}})
+        member = self.client("member", properties=LASTING)
+        member.subscribe({"$share/g/jobs": 1})
+        unsubscribe(member, "$share/g/jobs")
+        self.assertIn("mqtt-subscription-g/jobs-shared", self.queues())
+
 
 @needs_own_broker
 class Views(MqttCase):
