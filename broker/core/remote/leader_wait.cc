@@ -75,13 +75,13 @@ bool has_uncommitted_acks(const ChannelState& channel) {
     return false;
 }
 
-/// Guarded removals are dropped at the deadline, so each reply extends it for them.
+/// Guarded removals and acks are dropped at the deadline, so each reply extends it for them.
 Milliseconds deadline_of(const ParkedClose& close, const SessionState& session) {
     if (!session.stats->awaits_close_ok) return close.since + kExitTimeout;
     Milliseconds since = close.since;
     for (const auto& [id, channel] : session.channels) {
-        if (channel->remote && channel->remote->answered_at > since &&
-            has_guarded_removal(*channel))
+        if (!channel->remote || channel->remote->answered_at <= since) continue;
+        if (has_guarded_removal(*channel) || has_uncommitted_acks(*channel))
             since = channel->remote->answered_at;
     }
     return since + kMethodTimeout;

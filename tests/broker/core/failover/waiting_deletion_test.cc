@@ -167,6 +167,24 @@ TEST_P(WaitingDeletionTest, ACloseWaitsForGuardsAsLongAsTheyAreAnswered) {
     EXPECT_TRUE(rest().empty());
 }
 
+TEST_P(WaitingDeletionTest, ACloseWaitsForACommitAsLongAsTheMethodsBeforeItAreAnswered) {
+    client.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+    ASSERT_TRUE(client.get(1, "q", false));
+    nodes.stall(0, 1);
+    client.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true, .no_wait = true});
+    client.publish(1, "", "results", "done");
+    client.ack(1, 1);
+    client.send(1, amqp::TxCommit{});
+    client.send(0, amqp::ConnectionClose{});
+    pass(3000);
+    nodes.unstall_all();
+    nodes.stall(2, 1);
+    pass(3000);
+    nodes.unstall_all();
+    expect_result();
+    EXPECT_EQ(rest(), numbers(1, 2));
+}
+
 TEST_P(WaitingDeletionTest, ARefusalAfterAWaitAtTheLeaderFailsTheChannelAndTheClose) {
     publish_numbers(home, "results", 0, 1);
     pass(100);
