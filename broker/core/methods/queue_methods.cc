@@ -130,15 +130,27 @@ Done check_purpose(
             declare.queue)};
 }
 
-void note_joining(Queue& queue, const ChannelState& channel, const amqp::QueueDeclare& method) {
-    if (channel.session->traits.stores_state || method.reserved_1 == kByGroupMember)
-        queue.joining = key_of(channel);
+void note_joining(
+    Sessions& sessions, Queue& queue, const ChannelState& channel,
+    const amqp::QueueDeclare& method) {
+    if (!channel.session->traits.stores_state && method.reserved_1 != kByGroupMember) return;
+    if (!ByteView(method.queue).ends_with(kSharedQueueSuffix)) return;
+    std::vector<ChannelKey>& keys = queue.joining;
+    // Only a full list is searched, so that a wave of members takes linear time.
+    if (keys.size() == keys.capacity()) {
+        std::erase_if(keys, [&](const ChannelKey& key) { return !sessions.find_channel(key); });
+        keys.reserve(2 * keys.size());
+    }
+    keys.push_back(key_of(channel));
 }
 
 /// Returns true if another member of a shared subscription may rely on its queue.
 bool has_other_member(Sessions& sessions, const SessionState& session, const Queue& queue) {
-    const ChannelState* const joining = sessions.find_channel(queue.joining);
-    return queue.last_left_by != session.number || (joining && joining->session != &session);
+    return queue.last_left_by != session.number ||
+           std::ranges::any_of(queue.joining, [&](const ChannelKey& key) {
+               const ChannelState* const channel = sessions.find_channel(key);
+               return channel && channel->session != &session;
+           });
 }
 
 /// An MQTT client takes its ID over from a node that has not answered the claim.
@@ -285,7 +297,7 @@ Done QueueMethods::declare_passive(ChannelState& channel, const amqp::QueueDecla
     Queue* const queue = (*found)->here.get();
     if (!queue) return remote_.declare(channel, **found, method.no_wait);
     queue_limits_.touch(*queue);
-    note_joining(*queue, channel, method);
+    note_joining(sessions_, *queue, channel, method);
     channel.last_queue = method.queue;
     sessions_.reply_unchanged(channel, queue->persistent, method.no_wait, declare_ok(*queue));
     return {};
@@ -354,7 +366,7 @@ Done QueueMethods::answer(ChannelState& channel, const amqp::QueueDeclare& metho
     // The client takes it for a new queue, which waits for its first consumer.
     if (std::exchange(queue->here->awaits_auto_delete, false)) queue->here->had_consumer = false;
     queue_limits_.touch(*queue->here);
-    note_joining(*queue->here, channel, method);
+    note_joining(sessions_, *queue->here, channel, method);
     channel.last_queue = method.queue;
     sessions_.reply_unchanged(channel, queue->persistent, method.no_wait, declare_ok(*queue->here));
     return {};

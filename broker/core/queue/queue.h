@@ -216,8 +216,9 @@ struct Queue {
     Sampled sampled;
     /// This is SessionState::number of the consumer that has left last, or 0.
     std::uint64_t last_left_by = 0;
-    /// An MQTT session has declared the queue on this channel, which it closes once it consumes.
-    ChannelKey joining;
+    /// Members of a shared subscription have declared the queue on these channels, which they
+    /// close once they consume.
+    std::vector<ChannelKey> joining;
     bool had_consumer = false;
     bool has_exclusive_consumer = false;
     /// In the list of queues that have something to hand out at the end of the turn.

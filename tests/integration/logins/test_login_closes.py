@@ -251,8 +251,8 @@ class EndOfGroup(ClosesCase):
 
     def test_the_queue_stays_for_a_member_that_is_joining(self):
         leaving, joining = self.member("guest", "guest"), self.member("bob", "pw-bob")
-        leaving.subscribe({self.GROUP: 1})
         self.send_unanswered(joining, joining.subscribe_bytes({self.GROUP: 1}))
+        leaving.subscribe({self.GROUP: 1})
         self.assertTrue(self.leave(leaving))
         self.service.released.set()
         self.assertEqual(1, joining.expect(mqtt_wire.SUBACK).body[-1])
