@@ -189,8 +189,11 @@ void Sessions::drain_deferred(SessionState& session, ChannelId id) {
 void Sessions::drop_guarded(ChannelState& channel) {
     // A client that has exited could not learn that its clean-up is incomplete.
     if (!channel.session->stats->awaits_close_ok) return;
-    if (std::erase_if(channel.deferred, may_remove_messages) > 0)
-        deny_close(key_of(channel), kNotDeleted);
+    const auto needs_guard = [](const LaneCommand& command) {
+        const auto* const deletion = method_as<amqp::QueueDelete>(command);
+        return deletion ? !deletion->if_empty : may_remove_messages(command);
+    };
+    if (std::erase_if(channel.deferred, needs_guard) > 0) deny_close(key_of(channel), kNotDeleted);
 }
 
 void Sessions::forget_session(const ChannelKey& key) {

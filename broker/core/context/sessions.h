@@ -142,6 +142,7 @@ public:
     void run_deferred(ChannelState& channel);
     void drain_deferred(SessionState& session, ChannelId id);
     /// Drops the removals behind a conditional deletion whose result a close does not wait for.
+    /// A deletion with if-empty stays, because it guards itself.
     void drop_guarded(ChannelState& channel);
     /// Pauses the channel. resume() runs the command again, ahead of the deferred ones.
     void park(ChannelState& channel, LaneCommand command, ParkReason reason);

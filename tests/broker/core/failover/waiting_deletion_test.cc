@@ -127,6 +127,20 @@ TEST_P(WaitingDeletionTest, ACloseThatCannotWaitForAGuardDropsTheRemovalsBehindI
     EXPECT_EQ(rest("results").size(), 2U);
 }
 
+TEST_P(WaitingDeletionTest, ACloseThatCannotWaitForAGuardStillDeletesEmptyQueues) {
+    pass(300);
+    nodes.node(1).core().note_voters({cluster::NodeId(2), cluster::NodeId(8), cluster::NodeId(9)});
+    nodes.stall(2, 1);
+    client.send(1, amqp::QueueDelete{.queue = "results", .if_empty = true, .no_wait = true});
+    client.send(1, amqp::QueueDelete{.queue = "work", .if_empty = true, .no_wait = true});
+    client.send(0, amqp::ConnectionClose{});
+    pass(10);
+    nodes.unstall_all();
+    pass(2000);
+    client.expect<amqp::ConnectionCloseOk>();
+    EXPECT_FALSE(exists());
+}
+
 TEST_P(WaitingDeletionTest, AnUnreplicatedQueueGuardsTheRemovalsBehindItsDeletion) {
     home.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "local"});
     ASSERT_FALSE(entry(0, "local").replicated);
