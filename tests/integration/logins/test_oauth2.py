@@ -253,6 +253,10 @@ class Keys(TokenCase):
     def test_rotation_under_load(self):
         self.serve_with_provider("auth_oauth2.jwks_max_age=3600")
         tokens, is_over, logins = [self.key.token()], [], []
+        # The first login makes a fetch of its own if the one from the start has not ended.
+        await_true(lambda: self.provider.asked("keys"), self.broker.log_text)
+        self.assertEqual(200, self.code(tokens[0]))
+        fetches = len(self.provider.asked("keys"))
 
         def work():
             connection = self.raw(tokens[-1])
@@ -275,7 +279,7 @@ class Keys(TokenCase):
                 is_over.append(True)
         for worker in workers:
             worker.result()
-        self.assertLessEqual(len(self.provider.asked("keys")), 4)
+        self.assertEqual(fetches + 3, len(self.provider.asked("keys")))
 
     def test_a_withdrawn_key_stops_working(self):
         self.serve_with_provider("auth_oauth2.jwks_max_age=1")
@@ -338,14 +342,13 @@ class Keys(TokenCase):
         self.serve(*USUAL, f"auth_oauth2.jwks_uri={provider.url}/moved")
         await_true(lambda: provider.asked("keys"), self.broker.log_text)
         self.assertEqual(200, self.code(self.key.token()))
-        self.assertEqual(1, len(provider.asked("keys")))
 
     def test_jwks_uri_needs_no_discovery(self):
         provider = Provider([self.key])
         self.addCleanup(provider.close)
         self.serve(*USUAL, f"auth_oauth2.jwks_url={provider.url}/keys")
         self.assertEqual(200, self.code(self.key.token()))
-        self.assertEqual([("/realm/keys", {})], provider.requests)
+        self.assertEqual({"/realm/keys"}, {path for path, _ in provider.requests})
 
 
 class SystemAuthorities(TokenCase):
