@@ -133,6 +133,8 @@ struct ChannelState {
     bool waiting = false;
     /// What the command at the front of `deferred` waits for (see Sessions::park).
     ParkReason parked = ParkReason::none;
+    /// Sessions::drop_guarded has searched `deferred`, to which a closing client adds nothing.
+    bool has_dropped_guarded = false;
     std::list<LaneCommand> deferred;
     /// Nobody serves a queue that the command at the front of what is deferred is about. It is given up then.
     std::optional<Milliseconds> server_awaited_until;

@@ -189,6 +189,8 @@ void Sessions::drain_deferred(SessionState& session, ChannelId id) {
 void Sessions::drop_guarded(ChannelState& channel) {
     // A client that has exited could not learn that its clean-up is incomplete.
     if (!channel.session->stats->awaits_close_ok) return;
+    // A search for each deletion of a long script would stall the node.
+    if (std::exchange(channel.has_dropped_guarded, true)) return;
     const auto needs_guard = [](const LaneCommand& command) {
         const auto* const deletion = method_as<amqp::QueueDelete>(command);
         return deletion ? !deletion->if_empty : may_remove_messages(command);

@@ -127,6 +127,24 @@ TEST_P(WaitingDeletionTest, ACloseThatCannotWaitForAGuardDropsTheRemovalsBehindI
     EXPECT_EQ(rest("results").size(), 2U);
 }
 
+TEST_P(WaitingDeletionTest, ACloseThatCannotWaitForGuardsDropsTheRemovalsOfEachChannel) {
+    publish_numbers(home, "work", 0, 1);
+    publish_numbers(home, "results", 0, 1);
+    client.open_channel(2);
+    pass(100);
+    nodes.node(1).core().note_voters({cluster::NodeId(2), cluster::NodeId(8), cluster::NodeId(9)});
+    nodes.stall(0, 1);
+    client.send(2, amqp::QueueDelete{.queue = "work", .if_empty = true, .no_wait = true});
+    client.send(2, amqp::QueueDelete{.queue = "work", .if_empty = true, .no_wait = true});
+    client.send(2, amqp::QueuePurge{.queue = "results", .no_wait = true});
+    retire_and_close(client);
+    pass(10);
+    nodes.unstall_all();
+    pass(1000);
+    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
+    EXPECT_EQ(rest("results").size(), 2U);
+}
+
 TEST_P(WaitingDeletionTest, ACloseThatCannotWaitForAGuardStillDeletesEmptyQueues) {
     pass(300);
     nodes.node(1).core().note_voters({cluster::NodeId(2), cluster::NodeId(8), cluster::NodeId(9)});
