@@ -25,6 +25,8 @@ inline constexpr std::size_t kSessionKeyMax = 230;
 /// The `timestamp` of a write is the epoch of its connection. A write is nacked if the owner's entry
 /// with this key has a later epoch.
 inline constexpr ByteView kSessionRecordKey = "session";
+/// The entries with this prefix are the subscriptions of their owner.
+inline constexpr ByteView kSubscriptionKeyPrefix = "sub.";
 /// The entries with this prefix have no owner, and a purge leaves them. A write is nacked if the
 /// entry has a later epoch, and an erasure also if there is none.
 inline constexpr ByteView kWillKeyPrefix = "will.";
@@ -62,6 +64,8 @@ inline constexpr ShortView kTableFilterArgument = "x-table-filter";
 /// The value is the name of the queue whose entries a read of kSessionTable returns. Without it, the
 /// filter applies to the whole keys.
 inline constexpr ShortView kTableOwnerArgument = "x-table-owner";
+/// With this owner, the filter is the key of a subscription, and the read returns at most one entry.
+inline constexpr ByteView kAnyOwner = "*";
 /// The read skips the entries that were written after this time, in milliseconds since 1970.
 inline constexpr ShortView kTableUntilArgument = "x-table-until";
 

@@ -203,12 +203,27 @@ std::uint64_t read_until_ms(const Consumer& consumer) {
     return value ? static_cast<std::uint64_t>(value->integer().value_or(0)) : UINT64_MAX;
 }
 
+void end_read(CoreContext& core, Queue& queue, Consumer& consumer) {
+    queue.table->reads[consumer.id].has_ended = true;
+    send_entry(core, consumer, end_of_table(core.pool, ShortView::asserted(queue.entry.name)));
+}
+
+void read_any_subscription(CoreContext& core, Queue& queue, Consumer& consumer) {
+    const TableEntry* const entry = queue.table->find_subscription(
+        text_argument(consumer, kTableFilterArgument),
+        [&](const TableEntry& one) { return !is_dead_entry(core, queue, one); });
+    if (entry) send_entry(core, consumer, message_of(core.pool, queue, *entry));
+    end_read(core, queue, consumer);
+}
+
 /// Continues the consumer's read as far as its credit and the turn allow.
 void continue_read(CoreContext& core, Queue& queue, Consumer& consumer) {
     KeyTable::Read& read = queue.table->reads[consumer.id];
     if (read.has_ended) return;
+    const ByteView name = text_argument(consumer, kTableOwnerArgument);
+    if (name == kAnyOwner) return read_any_subscription(core, queue, consumer);
     Bytes prefix;
-    if (const ByteView name = text_argument(consumer, kTableOwnerArgument); !name.empty()) {
+    if (!name.empty()) {
         const QueueEntry* const owner = queue.entry.vhost->find_queue(name);
         prefix = owner_prefix(owner ? owner->uid : storage::QueueUid());
     }
@@ -238,9 +253,7 @@ void continue_read(CoreContext& core, Queue& queue, Consumer& consumer) {
         }
     }
     if (at != first) read.last_key = Bytes(std::prev(at)->first);
-    if (is_in_range()) return;
-    read.has_ended = true;
-    send_entry(core, consumer, end_of_table(core.pool, ShortView::asserted(queue.entry.name)));
+    if (!is_in_range()) end_read(core, queue, consumer);
 }
 
 void serve_reads(CoreContext& core, Queue& queue) {

@@ -8,9 +8,11 @@
 #include "storage/types.h"
 
 #include <deque>
+#include <functional>
 #include <list>
 #include <map>
 #include <optional>
+#include <set>
 #include <unordered_map>
 
 namespace lvt::broker {
@@ -62,6 +64,9 @@ public:
     void erase(const Entry& entry);
     /// Returns null if the key has no entry.
     const Entry* find(ByteView key) const;
+    /// Returns the first entry of any owner that has this subscription key and is accepted, or null.
+    const Entry* find_subscription(
+        ByteView key, const std::function<bool(const Entry&)>& accepts) const;
 
     const Entries& entries() const { return entries_; }
     const Index& index() const { return index_; }
@@ -75,10 +80,16 @@ public:
     bool has_warned = false;
 
 private:
+    struct OwnerLast {
+        bool operator()(ByteView left, ByteView right) const;
+    };
+
     std::uint64_t& gauge_;
     MemoryShare memory_;
     Entries entries_;
     Index index_;
+    /// These are the keys of subscriptions, so that a group's members are found without a scan.
+    std::set<ByteView, OwnerLast> subscriptions_;
 };
 
 }  // namespace lvt::broker

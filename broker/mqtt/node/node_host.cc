@@ -91,7 +91,7 @@ void NodeHost::check_group(Bytes key, ClientAddress client, Bytes filter) {
         // A leader of an earlier version cannot search the entries of all sessions.
         if (!core_.topology().supports(FeatureLevel::v0_5))
             return notify(client, Notice::group_is_kept);
-        // Each search scans the whole table, so a wave of them would stall all other clients.
+        // A wave of searches would delay the wills, whose reads wait in the same line.
         constexpr std::size_t kGroupSearchesMax = 16;
         if (group_searches_ >= kGroupSearchesMax) return notify(client, Notice::group_is_kept);
         ++group_searches_;
@@ -106,8 +106,9 @@ void NodeHost::check_group(Bytes key, ClientAddress client, Bytes filter) {
                 client,
                 is_read && !*has_member ? Notice::group_is_abandoned : Notice::group_is_kept);
         };
-        const Bytes pattern = "*." + StoredSession::subscription_key(filter);
-        parts_.tables.read(ClientName::of(key).vhost, kSessionTable, pattern, {}, visit, answer);
+        const Bytes entry = StoredSession::subscription_key(filter);
+        parts_.tables.read(
+            ClientName::of(key).vhost, kSessionTable, entry, kAnyOwner, visit, answer);
     });
 }
 

@@ -9,7 +9,9 @@
 
 namespace lvt::broker::mqtt {
 
-Bytes StoredSession::subscription_key(ByteView filter) { return "sub." + digest_of(filter); }
+Bytes StoredSession::subscription_key(ByteView filter) {
+    return Bytes(kSubscriptionKeyPrefix) + digest_of(filter);
+}
 Bytes StoredSession::spelling_key(ByteView filter) { return "dots." + digest_of(filter); }
 Bytes StoredSession::incoming_key(PacketId id) { return "in." + std::to_string(id); }
 Bytes StoredSession::outgoing_key(PacketId id) { return "out." + std::to_string(id); }
@@ -55,7 +57,7 @@ void StoredSession::add(ByteView key, ByteView properties, ByteView value) {
         identities = PacketIdentities::decode(in.rest());
     } else if (key.starts_with("dots.")) {
         if (parse_filter(in.rest())) spellings.emplace_back(in.rest());
-    } else if (key.starts_with("sub.")) {
+    } else if (key.starts_with(kSubscriptionKeyPrefix)) {
         const std::uint8_t bits = in.u8();
         const SubscriptionOptions options{
             static_cast<std::uint8_t>(bits & 3), (bits & 4) != 0, (bits & 8) != 0, in.u32()};

@@ -190,6 +190,37 @@ TEST(Tables, SessionStateIsSeparateForEachQueueAndEndsWithIt) {
     EXPECT_EQ(read_entries(again, "#", kSessionTable, "two"), (TableContents{{"in.7", "two"}}));
 }
 
+TEST(Tables, ASubscriptionOfAnyOwnerIsFoundUntilTheLastOneHasGone) {
+    SimBroker broker;
+    const auto find = [&] {
+        Bytes values;
+        for (const auto& [key, value] :
+             read_entries(table_client(broker), "sub.b", kSessionTable, kAnyOwner))
+            values += value;
+        return values;
+    };
+    const auto write = [&](ByteView owner, ByteView key, ByteView value) {
+        SimClient& client = table_client(broker);
+        send_state(client, owner, key, value);
+        client.expect<amqp::BasicAck>();
+    };
+    EXPECT_EQ(find(), "");
+    for (const ByteView owner : {"one", "two", "three"}) {
+        table_client(broker).declare_queue(1, owner);
+        for (const ByteView key : {"sub.a", "sub.b", "sub.bb"}) write(owner, key, owner);
+    }
+    EXPECT_EQ(find(), "one");
+    table_client(broker).call<amqp::QueueDeleteOk>(1, amqp::QueueDelete{.queue = "one"});
+    EXPECT_EQ(find(), "two");
+    write("two", "sub.b", "");
+    write("three", "sub.b", "again");
+    EXPECT_EQ(find(), "again");
+    broker.crash();
+    EXPECT_EQ(find(), "again");
+    write("three", "sub.b", "");
+    EXPECT_EQ(find(), "");
+}
+
 TEST(Tables, APublishAndTheFollowingStateShareACommit) {
     for (std::size_t kept = 0; kept < 3; ++kept) {
         SimBroker broker;
