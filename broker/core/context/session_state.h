@@ -136,6 +136,8 @@ struct ChannelState {
     /// Sessions::drop_guarded has searched `deferred`, to which a closing client adds nothing.
     bool has_dropped_guarded = false;
     std::list<LaneCommand> deferred;
+    /// This is the monotonic time of the last commit, or of the last reply to a forwarded method.
+    Milliseconds advanced_at{0};
     /// Nobody serves a queue that the command at the front of what is deferred is about. It is given up then.
     std::optional<Milliseconds> server_awaited_until;
     /// ... or it is already, with all that waited behind it.

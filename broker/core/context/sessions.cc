@@ -356,8 +356,7 @@ void Sessions::park_close(SessionState& session, CloseSession command, ParkReaso
     listener_.on_client_gone(session);
 }
 
-void Sessions::resume_closes(
-    ParkReason reason, const std::function<bool(const ParkedClose&)>& is_due) {
+void Sessions::resume_closes(ParkReason reason, const std::function<bool(ParkedClose&)>& is_due) {
     // A close may park itself again or resume others, so each step searches anew.
     for (std::uint64_t number = 0;; ++number) {
         const auto next = closes_.lower_bound({reason, number});

@@ -48,6 +48,10 @@ struct ParkedClose {
     /// These were the monotonic time and SessionState::last_proposal when the close was parked.
     Milliseconds since{0};
     std::uint64_t proposal = 0;
+    /// LeaderWait has last searched the session's deferred commands at this time.
+    Milliseconds searched_at = since;
+    /// That search has found that the close must not wait any longer.
+    bool is_late = false;
 };
 
 class Sessions {
@@ -162,7 +166,7 @@ public:
     bool has_parked_closes() const { return !closes_.empty(); }
     /// Runs the closes with this reason again, or only those for which `is_due` returns true.
     void resume_closes(
-        ParkReason reason, const std::function<bool(const ParkedClose&)>& is_due = nullptr);
+        ParkReason reason, const std::function<bool(ParkedClose&)>& is_due = nullptr);
     /// Returns the time when the oldest close with this reason was parked.
     std::optional<Milliseconds> oldest_close(ParkReason reason) const;
 

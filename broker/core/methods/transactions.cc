@@ -265,6 +265,7 @@ void Transactions::commit(ChannelState& channel) {
     if ((in_turns && !begin_turns(channel)) || !publish(channel, in_turns))
         return sessions_.park(channel, perform_again(channel, amqp::TxCommit{}), ParkReason::turn);
     const Transaction done = finish(channel);
+    channel.advanced_at = core_.now.monotonic;
     // As in RabbitMQ, a full queue fails the commit after the other publishes are done.
     if (done.refused) return refuse(channel);
     const RemoteWaitPtr& elsewhere = done.answers;

@@ -345,8 +345,6 @@ struct RemoteChannel {
     bool silent = false;
     /// The method is a deletion with a condition, which guards the removals behind it.
     bool is_guard = false;
-    /// This is the monotonic time of the last reply to a forwarded method.
-    Milliseconds answered_at{0};
     /// The answer where the node goes down instead; null: the channel fails.
     std::unique_ptr<amqp::Method> if_lost;
     /// Where another node comes to serve the queue instead: what that one is asked. Nothing: it cannot be.

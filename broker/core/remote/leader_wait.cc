@@ -21,6 +21,8 @@ constexpr Milliseconds kMethodTimeout{5000};
 /// its exclusive queues and deliveries when the program is started again.
 constexpr Milliseconds kExitTimeout{250};
 constexpr Milliseconds kCloseCheckInterval{50};
+constexpr Milliseconds kSearchIntervalMax{1000};
+constexpr std::int64_t kSearchedPerMillisecond = 16;
 
 /// Returns true if the channel waits for a queue or its leader, and has yet to delete or purge a
 /// queue with no-wait.
@@ -45,6 +47,23 @@ bool has_guarded_removal(const ChannelState& channel) {
     for (const LaneCommand& command : channel.deferred) {
         if (has_guard && may_remove_messages(command)) return true;
         has_guard |= is_conditional_deletion(command);
+    }
+    return false;
+}
+
+/// Returns true if a publish waits behind a purge, or behind a queue that is deleted and declared
+/// again. Unless each method is answered first, the publish can overtake it and be removed.
+bool refills_queue(const ChannelState& channel) {
+    const RemoteChannel* const remote = channel.remote.get();
+    if (!remote || !remote->asked) return false;
+    bool deletes = remote->asked_class == amqp::QueueDelete::kClassId &&
+                   remote->asked_method == amqp::QueueDelete::kMethodId;
+    bool empties = false;
+    for (const LaneCommand& command : channel.deferred) {
+        if (empties && std::holds_alternative<Publish>(command)) return true;
+        deletes = deletes || method_as<amqp::QueueDelete>(command);
+        empties = empties || method_as<amqp::QueuePurge>(command) ||
+                  (deletes && method_as<amqp::QueueDeclare>(command));
     }
     return false;
 }
@@ -75,16 +94,25 @@ bool has_uncommitted_acks(const ChannelState& channel) {
     return false;
 }
 
-/// Guarded removals and acks are dropped at the deadline, so each reply extends it for them.
+/// Each step of a channel extends the deadline if the channel would lose commands at it.
 Milliseconds deadline_of(const ParkedClose& close, const SessionState& session) {
     if (!session.stats->awaits_close_ok) return close.since + kExitTimeout;
     Milliseconds since = close.since;
     for (const auto& [id, channel] : session.channels) {
-        if (!channel->remote || channel->remote->answered_at <= since) continue;
-        if (has_guarded_removal(*channel) || has_uncommitted_acks(*channel))
-            since = channel->remote->answered_at;
+        if (channel->advanced_at <= since) continue;
+        if (refills_queue(*channel) || has_uncommitted_acks(*channel) ||
+            has_guarded_removal(*channel))
+            since = channel->advanced_at;
     }
     return since + kMethodTimeout;
+}
+
+/// A search of long scripts in each turn would stall the node, so the pause grows with their length.
+Milliseconds search_interval(const SessionState& session) {
+    if (session.closing || !session.stats->awaits_close_ok) return Milliseconds{0};
+    std::int64_t commands = 0;
+    for (const auto& [id, channel] : session.channels) commands += std::ssize(channel->deferred);
+    return std::min(Milliseconds{commands / kSearchedPerMillisecond}, kSearchIntervalMax);
 }
 
 }  // namespace
@@ -138,7 +166,8 @@ bool LeaderWait::has_pending_method(const SessionState& session) const {
     for (const auto& [id, channel] : session.channels) {
         // Once the client has gone, a late removal would take the messages of the next program.
         if (has_exited && std::ranges::any_of(channel->deferred, may_remove_messages)) return false;
-        if (!has_exited && has_removal(core_.topology, *channel)) return true;
+        if (!has_exited && (has_removal(core_.topology, *channel) || refills_queue(*channel)))
+            return true;
         if (core_.clustered() && has_guarded_removal(*channel)) return true;
         commits = commits || has_uncommitted_acks(*channel);
         gets = gets || has_auto_ack_get(*channel);
@@ -153,16 +182,18 @@ std::optional<Milliseconds> LeaderWait::next_close_deadline() const {
 }
 
 void LeaderWait::resume_closes() {
-    sessions_.resume_closes(ParkReason::queue, [this](const ParkedClose& close) {
+    sessions_.resume_closes(ParkReason::queue, [this](ParkedClose& close) {
         const SessionState* const session = sessions_.find(close.lane, close.command.session);
-        return !session || !has_pending_method(*session);
+        if (!session || core_.stopping) return true;
+        const Milliseconds now = core_.now.monotonic;
+        if (now < close.searched_at + search_interval(*session)) return false;
+        close.searched_at = now;
+        if (!has_pending_method(*session)) return true;
+        close.is_late = deadline_of(close, *session) <= now;
+        return false;
     });
-    sessions_.at_once([this] {
-        sessions_.resume_closes(ParkReason::queue, [this](const ParkedClose& close) {
-            const SessionState* const session = sessions_.find(close.lane, close.command.session);
-            return !session || deadline_of(close, *session) <= core_.now.monotonic;
-        });
-    });
+    sessions_.at_once(
+        [this] { sessions_.resume_closes(ParkReason::queue, &ParkedClose::is_late); });
 }
 
 bool LeaderWait::wait_with_close(SessionState& session, CloseSession& command) {

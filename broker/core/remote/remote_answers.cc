@@ -193,7 +193,7 @@ Result<void> RemoteAnswers::handle(RemoteNode& peer, Reply& item) {
 void RemoteAnswers::answer_asked(ChannelState& channel, std::unique_ptr<amqp::Method> method) {
     SessionState& session = *channel.session;
     channel.remote->asked = nullptr;
-    channel.remote->answered_at = core_.now.monotonic;
+    channel.advanced_at = core_.now.monotonic;
     if (!channel.remote->silent)
         core_.effects(session.lane).push_back(Reply{session.id, channel.id, std::move(method)});
     sessions_.resume(channel);

@@ -217,6 +217,60 @@ TEST_P(WaitingDeletionTest, ACloseWaitsForACommitAsLongAsTheMethodsBeforeItAreAn
     EXPECT_EQ(rest(), numbers(1, 2));
 }
 
+TEST_P(WaitingDeletionTest, ACloseWaitsForPipelinedCommitsAsLongAsTheyAdvance) {
+    client.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+    for (int job = 0; job < 3; ++job) ASSERT_TRUE(client.get(1, "q", false));
+    nodes.stall(2, 1);
+    for (std::uint64_t tag = 1; tag <= 3; ++tag) {
+        client.publish(1, "", "results", "done");
+        client.ack(1, tag);
+        client.send(1, amqp::TxCommit{});
+    }
+    client.send(0, amqp::ConnectionClose{});
+    pass(3000);
+    nodes.unstall_all();
+    nodes.stall(0, 1);
+    pass(3000);
+    nodes.unstall_all();
+    pass(1000);
+    for (int job = 0; job < 3; ++job) client.expect<amqp::TxCommitOk>();
+    client.expect<amqp::ConnectionCloseOk>();
+    EXPECT_EQ(rest("results").size(), 3U);
+    EXPECT_TRUE(rest().empty());
+}
+
+TEST_P(WaitingDeletionTest, ACloseKeepsAPublishBehindPurgesThatTakeLong) {
+    pass(300);
+    nodes.stall(2, 1);
+    for (const char* const queue : {"results", "work", "results", "results"})
+        client.send(1, amqp::QueuePurge{.queue = queue, .no_wait = true});
+    client.publish(1, "", "results", "done");
+    client.send(0, amqp::ConnectionClose{});
+    pass(3000);
+    nodes.unstall_all();
+    nodes.stall(0, 1);
+    pass(3000);
+    nodes.unstall_all();
+    expect_result();
+    client.expect<amqp::ConnectionCloseOk>();
+}
+
+TEST_P(WaitingDeletionTest, ACloseKeepsAPublishToAnUnreplicatedQueueThatIsDeclaredAgain) {
+    home.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "local"});
+    pass(100);
+    ASSERT_FALSE(entry(0, "local").replicated);
+    nodes.stall(0, 1);
+    client.send(1, amqp::QueueDelete{.queue = "local", .no_wait = true});
+    client.send(1, amqp::QueueDeclare{.queue = "local", .no_wait = true});
+    client.publish(1, "", "local", "seed");
+    client.send(0, amqp::ConnectionClose{});
+    pass(10);
+    nodes.unstall_all();
+    pass(1000);
+    client.expect<amqp::ConnectionCloseOk>();
+    EXPECT_EQ(rest("local"), std::vector<Bytes>{"seed"});
+}
+
 TEST_P(WaitingDeletionTest, ARefusalAfterAWaitAtTheLeaderFailsTheChannelAndTheClose) {
     publish_numbers(home, "results", 0, 1);
     pass(100);
