@@ -63,6 +63,17 @@ void SessionQueues::declare(amqp::QueueDeclare method, Done done) {
 
 void SessionQueues::attach(const Bytes& filter, const SubscriptionOptions& options, Done done) {
     if (!filter.starts_with("$share/")) return attach_once(filter, options, std::move(done));
+    const bool is_new = change_ && !subscriptions_.find(filter);
+    if (is_new && context_.is_stored && context_.host.is_clustered()) {
+        // A new leader does not know who is joining. So the group may have ended meanwhile, and a
+        // clean member may have created it again. The declaration makes it persistent.
+        done = [this, filter, joined = std::move(done)](const amqp::AmqpError* error) {
+            if (error) return joined(error);
+            context_.link.perform(
+                shared_declaration(filter),
+                [joined](const amqp::AmqpError* /*predeclared*/) { joined(nullptr); });
+        };
+    }
     attach_once(filter, options, [this, filter, options, done](const amqp::AmqpError* error) {
         // The group's last member may have deleted its queue between two steps.
         const bool may_have_ended = error && (error->code == amqp::ReplyCode::not_found ||

@@ -1,5 +1,6 @@
 // Tests MQTT publishes that meet the conditional deletion of a queue.
 #include "broker/core/api/tables.h"
+#include "broker/core/topology/clean_group.h"
 #include "broker/core/topology/topology.h"
 #include "tests/broker/core/support/sim_cluster.h"
 #include "tests/broker/mqtt/sim_devices.h"
@@ -22,6 +23,7 @@ public:
         send("\x30\x08\0\3outbye"sv);
         send("\xE0\0"sv);
     }
+    void join_other_group() { send("\x82\x0F\0\3\0\x0A$share/h/t\1"sv); }
 
 private:
     std::pair<std::uint8_t, Bytes> will() const override { return {4, Bytes("\0\3out\0\4will"sv)}; }
@@ -150,6 +152,29 @@ TEST_P(MqttDeletionTest, AGroupStaysForAMemberThatHasJoinedAndGoneOfflineSinceTh
     leaving.send(1, amqp::QueueDelete{kByGroupMember, "group", true, false, false});
     cluster_.advance(500ms);
     EXPECT_EQ(leaving.expect<amqp::ChannelClose>().reply_code, 406);
+}
+
+TEST_P(MqttDeletionTest, AGroupThatBecomesCleanDuringAJoinIsPersistentAfterwards) {
+    subscribe_and_leave("first");
+    LeavingMember member;
+    run(member, GetParam());
+    const VirtualHost& vhost = *cluster_.node(0).core().topology().find_vhost("/");
+    PutQueue clean = definition_of(*vhost.find_queue("mqtt-subscription-g/t-shared"));
+    clean.name = "mqtt-subscription-h/t-shared";
+    clean.uid = {};
+    clean.arguments = {};
+    clean.arguments.add_string("x-queue-type", "classic");
+    clean.arguments.add_int("x-poison-returns", 0);
+    clean.arguments.add_long("x-expires", std::int64_t{kCleanGroupExpirySeconds} * 1000);
+    cluster_.hold_metadata(GetParam(), true);
+    member.join_other_group();
+    run(member, GetParam());
+    administer(ChangeDefinitions{{clean}, {}});
+    cluster_.hold_metadata(GetParam(), false);
+    run(member, GetParam());
+    const QueueEntry* const group = vhost.find_queue(clean.name);
+    ASSERT_TRUE(group);
+    EXPECT_FALSE(is_clean_group(group->name, group->arguments));
 }
 
 TEST_P(MqttDeletionTest, ATakeoverKeepsASubscriptionBehindTheDeletionOfAGroup) {
