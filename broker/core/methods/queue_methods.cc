@@ -136,9 +136,11 @@ void note_joining(
     if (!channel.session->traits.stores_state && method.reserved_1 != kByGroupMember) return;
     if (!ByteView(method.queue).ends_with(kSharedQueueSuffix)) return;
     std::vector<ChannelKey>& keys = queue.joining;
-    // Only a full list is searched, so that a wave of members takes linear time.
+    // Only a full list is searched, so that a wave of members does not take quadratic time.
     if (keys.size() == keys.capacity()) {
         std::erase_if(keys, [&](const ChannelKey& key) { return !sessions.find_channel(key); });
+        std::ranges::sort(keys, {}, &ChannelKey::incarnation);
+        keys.erase(std::ranges::unique(keys, {}, &ChannelKey::incarnation).begin(), keys.end());
         keys.reserve(2 * keys.size());
     }
     keys.push_back(key_of(channel));
