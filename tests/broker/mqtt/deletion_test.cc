@@ -154,25 +154,26 @@ TEST_P(MqttDeletionTest, AGroupStaysForAMemberThatHasJoinedAndGoneOfflineSinceTh
     EXPECT_EQ(leaving.expect<amqp::ChannelClose>().reply_code, 406);
 }
 
-TEST_P(MqttDeletionTest, AGroupThatBecomesCleanDuringAJoinIsPersistentAfterwards) {
+TEST_P(MqttDeletionTest, AGroupThatACleanMemberRecreatesDuringAJoinBecomesPersistent) {
     subscribe_and_leave("first");
     LeavingMember member;
     run(member, GetParam());
     const VirtualHost& vhost = *cluster_.node(0).core().topology().find_vhost("/");
-    PutQueue clean = definition_of(*vhost.find_queue("mqtt-subscription-g/t-shared"));
-    clean.name = "mqtt-subscription-h/t-shared";
-    clean.uid = {};
-    clean.arguments = {};
-    clean.arguments.add_string("x-queue-type", "classic");
-    clean.arguments.add_int("x-poison-returns", 0);
-    clean.arguments.add_long("x-expires", std::int64_t{kCleanGroupExpirySeconds} * 1000);
+    PutQueue put = definition_of(*vhost.find_queue("mqtt-subscription-g/t-shared"));
+    put.name = "mqtt-subscription-h/t-shared";
+    put.uid = {};
+    administer(ChangeDefinitions{{put}, {}});
+    put.arguments = {};
+    put.arguments.add_string("x-queue-type", "classic");
+    put.arguments.add_int("x-poison-returns", 0);
+    put.arguments.add_long("x-expires", std::int64_t{kCleanGroupExpirySeconds} * 1000);
     cluster_.hold_metadata(GetParam(), true);
     member.join_other_group();
     run(member, GetParam());
-    administer(ChangeDefinitions{{clean}, {}});
+    administer(ChangeDefinitions{{DeleteQueue{"/", put.name}, put}, {}});
     cluster_.hold_metadata(GetParam(), false);
     run(member, GetParam());
-    const QueueEntry* const group = vhost.find_queue(clean.name);
+    const QueueEntry* const group = vhost.find_queue(put.name);
     ASSERT_TRUE(group);
     EXPECT_FALSE(is_clean_group(group->name, group->arguments));
 }
