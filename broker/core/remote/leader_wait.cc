@@ -54,9 +54,9 @@ bool has_guarded_removal(const ChannelState& channel) {
 /// Returns true if a publish waits behind a purge, or behind a queue that is deleted and declared
 /// again. Unless each method is answered first, the publish can overtake it and be removed.
 bool refills_queue(const ChannelState& channel) {
+    if (channel.parked == ParkReason::alarm) return false;
     const RemoteChannel* const remote = channel.remote.get();
-    if (!remote || !remote->asked) return false;
-    bool deletes = remote->asked_class == amqp::QueueDelete::kClassId &&
+    bool deletes = remote && remote->asked && remote->asked_class == amqp::QueueDelete::kClassId &&
                    remote->asked_method == amqp::QueueDelete::kMethodId;
     bool empties = false;
     for (const LaneCommand& command : channel.deferred) {
@@ -166,8 +166,8 @@ bool LeaderWait::has_pending_method(const SessionState& session) const {
     for (const auto& [id, channel] : session.channels) {
         // Once the client has gone, a late removal would take the messages of the next program.
         if (has_exited && std::ranges::any_of(channel->deferred, may_remove_messages)) return false;
-        if (!has_exited && (has_removal(core_.topology, *channel) || refills_queue(*channel)))
-            return true;
+        if (!has_exited && has_removal(core_.topology, *channel)) return true;
+        if (!has_exited && core_.clustered() && refills_queue(*channel)) return true;
         if (core_.clustered() && has_guarded_removal(*channel)) return true;
         commits = commits || has_uncommitted_acks(*channel);
         gets = gets || has_auto_ack_get(*channel);
@@ -200,6 +200,11 @@ bool LeaderWait::wait_with_close(SessionState& session, CloseSession& command) {
     if (!sessions_.is_draining() && has_pending_method(session)) {
         sessions_.park_close(session, std::move(command), ParkReason::queue);
         return true;
+    }
+    for (const auto& [id, channel] : session.channels) {
+        const bool asks = channel->remote && channel->remote->asked;
+        if (asks && session.stats->awaits_close_ok && refills_queue(*channel))
+            sessions_.deny_close(key_of(*channel), kPublishesInDoubt);
     }
     const auto publishes = [](const auto& one) {
         return one.second->server_awaited_until &&

@@ -255,6 +255,36 @@ TEST_P(WaitingDeletionTest, ACloseKeepsAPublishBehindPurgesThatTakeLong) {
     client.expect<amqp::ConnectionCloseOk>();
 }
 
+TEST_P(WaitingDeletionTest, ACloseKeepsAPublishBehindPurgesAndACommit) {
+    client.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+    pass(300);
+    nodes.stall(2, 1);
+    client.publish(1, "", "results", "old");
+    client.send(1, amqp::TxCommit{});
+    for (int purge = 0; purge < 2; ++purge)
+        client.send(1, amqp::QueuePurge{.queue = "results", .no_wait = true});
+    client.publish(1, "", "results", "done");
+    client.send(1, amqp::TxCommit{});
+    client.send(0, amqp::ConnectionClose{});
+    pass(10);
+    nodes.unstall_all();
+    expect_result();
+}
+
+TEST_P(WaitingDeletionTest, ACloseThatCannotWaitForThePurgesBeforeAPublishFails) {
+    pass(300);
+    nodes.node(1).core().note_voters({cluster::NodeId(2), cluster::NodeId(8), cluster::NodeId(9)});
+    nodes.stall(2, 1);
+    for (int purge = 0; purge < 2; ++purge)
+        client.send(1, amqp::QueuePurge{.queue = "results", .no_wait = true});
+    client.publish(1, "", "results", "done");
+    client.send(0, amqp::ConnectionClose{});
+    pass(10);
+    nodes.unstall_all();
+    pass(1000);
+    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
+}
+
 TEST_P(WaitingDeletionTest, ACloseKeepsAPublishToAnUnreplicatedQueueThatIsDeclaredAgain) {
     home.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "local"});
     pass(100);
