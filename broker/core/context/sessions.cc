@@ -356,6 +356,19 @@ void Sessions::park_close(SessionState& session, CloseSession command, ParkReaso
     listener_.on_client_gone(session);
 }
 
+bool Sessions::begin_close_check() {
+    constexpr std::int64_t kClosesPerMillisecond = 64;
+    skipped_close_check_.reset();
+    if (closes_.empty()) return false;
+    if (core_.now.monotonic < next_close_check_ && !core_.stopping) {
+        skipped_close_check_ = next_close_check_;
+        return false;
+    }
+    next_close_check_ =
+        core_.now.monotonic + Milliseconds{std::ssize(closes_) / kClosesPerMillisecond};
+    return true;
+}
+
 void Sessions::resume_closes(ParkReason reason, const std::function<bool(ParkedClose&)>& is_due) {
     // A close may park itself again or resume others, so each step searches anew.
     for (std::uint64_t number = 0;; ++number) {

@@ -163,7 +163,11 @@ public:
     void resume_yielded();
 
     void park_close(SessionState& session, CloseSession command, ParkReason reason);
-    bool has_parked_closes() const { return !closes_.empty(); }
+    /// Returns true if the parked closes may be checked now. A check visits them all, so the pause
+    /// after it grows with their number.
+    bool begin_close_check();
+    /// Returns the end of that pause if a check has been skipped during it.
+    std::optional<Milliseconds> skipped_close_check() const { return skipped_close_check_; }
     /// Runs the closes with this reason again, or only those for which `is_due` returns true.
     void resume_closes(
         ParkReason reason, const std::function<bool(ParkedClose&)>& is_due = nullptr);
@@ -203,6 +207,8 @@ private:
     Ring<ChannelKey> yielded_;
     /// The key is the reason and SessionState::number.
     std::map<std::pair<ParkReason, std::uint64_t>, ParkedClose> closes_;
+    Milliseconds next_close_check_{0};
+    std::optional<Milliseconds> skipped_close_check_;
     bool draining_ = false;
 };
 

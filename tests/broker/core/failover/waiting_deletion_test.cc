@@ -239,6 +239,20 @@ TEST_P(WaitingDeletionTest, ACloseWaitsForPipelinedCommitsAsLongAsTheyAdvance) {
     EXPECT_TRUE(rest().empty());
 }
 
+TEST_P(WaitingDeletionTest, AWaveOfWaitingClosesEndsWithTheirPurges) {
+    std::vector<SimClient*> programs(140);
+    for (SimClient*& program : programs) program = &nodes.client(1);
+    nodes.stall(0, 1);
+    for (SimClient* const program : programs) {
+        program->send(1, amqp::QueuePurge{.queue = "work", .no_wait = true});
+        program->send(0, amqp::ConnectionClose{});
+    }
+    pass(10);
+    nodes.unstall_all();
+    pass(500);
+    for (SimClient* const program : programs) program->expect<amqp::ConnectionCloseOk>();
+}
+
 TEST_P(WaitingDeletionTest, ACloseKeepsAPublishBehindPurgesThatTakeLong) {
     pass(300);
     nodes.stall(2, 1);
