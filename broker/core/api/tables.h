@@ -64,7 +64,7 @@ inline constexpr ShortView kTableFilterArgument = "x-table-filter";
 /// The value is the name of the queue whose entries a read of kSessionTable returns. Without it, the
 /// filter applies to the whole keys.
 inline constexpr ShortView kTableOwnerArgument = "x-table-owner";
-/// With this owner, the filter is the key of a subscription, and the read returns at most one entry.
+/// With this owner, the filter is a subscription's key, and the read returns at most one entry.
 inline constexpr ByteView kAnyOwner = "*";
 /// The read skips the entries that were written after this time, in milliseconds since 1970.
 inline constexpr ShortView kTableUntilArgument = "x-table-until";

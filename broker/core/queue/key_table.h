@@ -64,7 +64,7 @@ public:
     void erase(const Entry& entry);
     /// Returns null if the key has no entry.
     const Entry* find(ByteView key) const;
-    /// Returns the first entry of any owner that has this subscription key and is accepted, or null.
+    /// Returns the first accepted entry of any owner with this subscription key, or null.
     const Entry* find_subscription(
         ByteView key, const std::function<bool(const Entry&)>& accepts) const;
 

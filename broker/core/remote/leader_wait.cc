@@ -107,7 +107,7 @@ Milliseconds deadline_of(const ParkedClose& close, const SessionState& session) 
     return since + kMethodTimeout;
 }
 
-/// A search of long scripts in each turn would stall the node, so the pause grows with their length.
+/// A search of a long script in each turn would stall the node, so the pause grows with its size.
 Milliseconds search_interval(const SessionState& session) {
     if (session.closing || !session.stats->awaits_close_ok) return Milliseconds{0};
     std::int64_t commands = 0;
