@@ -389,7 +389,9 @@ void Connection::on_deadline() {
 }
 
 void Connection::on_tick() {
-    const Heartbeat::Verdict verdict = heartbeat_.look(now(), wants_read());
+    // Some clients send no heartbeats while they await close-ok, which may take long in a cluster.
+    const bool expects_input = wants_read() && state_ != State::closing_by_client;
+    const Heartbeat::Verdict verdict = heartbeat_.look(now(), expects_input);
     if (verdict.peer_dead) {
         log(LogLevel::warning,
             fmt::format("missed heartbeats from client, timeout: {}s", heartbeat_s_));

@@ -67,6 +67,14 @@ TEST_F(HeartbeatTest, SilenceMeansNothingWhileTheSocketIsNotRead) {
     EXPECT_FALSE(connection->running());
 }
 
+TEST_F(HeartbeatTest, AClientThatAwaitsCloseOkMayBeSilent) {
+    log_in(true, 2);
+    receive(0, amqp::ConnectionClose{200, "", 0, 0});
+    expect_command<CloseSession>();
+    advance(Milliseconds(10'000));
+    EXPECT_FALSE(log.contains("missed heartbeats"));
+}
+
 TEST_F(HeartbeatTest, ZeroTurnsItOffBothWays) {
     log_in(true, 0);
     EXPECT_FALSE(connection->next_deadline());
