@@ -6,6 +6,7 @@
 #include "broker/core/remote/publish_retries.h"
 
 #include <algorithm>
+#include <set>
 
 namespace lvt::broker {
 
@@ -24,6 +25,14 @@ constexpr Milliseconds kCloseCheckInterval{50};
 constexpr Milliseconds kSearchIntervalMax{1000};
 constexpr std::int64_t kSearchedPerMillisecond = 16;
 
+/// Such a queue has no next leader that could answer in the place of its node.
+bool asks_unreplicated_queue(const Topology& topology, const ChannelState& channel) {
+    const RemoteChannel* const remote = channel.remote.get();
+    if (!remote || !remote->asked) return false;
+    const QueueEntry* const queue = topology.find_entry(remote->asked_queue);
+    return queue && !queue->replicated;
+}
+
 /// Returns true if the channel waits for a queue or its leader, and has yet to delete or purge a
 /// queue with no-wait.
 bool has_removal(const Topology& topology, const ChannelState& channel) {
@@ -33,9 +42,7 @@ bool has_removal(const Topology& topology, const ChannelState& channel) {
         return deletion && deletion->no_wait;
     };
     const RemoteChannel* const remote = channel.remote.get();
-    const QueueEntry* const queue = remote ? topology.find_entry(remote->asked_queue) : nullptr;
-    // An unreplicated queue has no next leader that could answer.
-    const bool asks = remote && remote->asked && (!queue || queue->replicated);
+    const bool asks = remote && remote->asked && !asks_unreplicated_queue(topology, channel);
     if (asks && remote->again && is_removal(*remote->again)) return true;
     return (asks || channel.parked == ParkReason::queue || channel.parked == ParkReason::leader) &&
            std::ranges::any_of(channel.deferred, is_removal);
@@ -51,19 +58,27 @@ bool has_guarded_removal(const ChannelState& channel) {
     return false;
 }
 
-/// Returns true if a publish waits behind a purge, or behind a queue that is deleted and declared
-/// again. Unless each method is answered first, the publish can overtake it and be removed.
-bool refills_queue(const ChannelState& channel) {
+/// Returns true if a publish waits behind a purge, or a declaration behind its queue's deletion.
+/// Unless each method is answered first, the later command can overtake the earlier one.
+bool resets_queue(const Topology& topology, const ChannelState& channel) {
     if (channel.parked == ParkReason::alarm) return false;
+    std::set<ByteView> deleted;
     const RemoteChannel* const remote = channel.remote.get();
-    bool deletes = remote && remote->asked && remote->asked_class == amqp::QueueDelete::kClassId &&
-                   remote->asked_method == amqp::QueueDelete::kMethodId;
-    bool empties = false;
+    if (remote && remote->asked && remote->asked_class == amqp::QueueDelete::kClassId &&
+        remote->asked_method == amqp::QueueDelete::kMethodId) {
+        if (const QueueEntry* const queue = topology.find_entry(remote->asked_queue))
+            deleted.insert(queue->name);
+    }
+    bool purges = false;
     for (const LaneCommand& command : channel.deferred) {
-        if (empties && std::holds_alternative<Publish>(command)) return true;
-        deletes = deletes || method_as<amqp::QueueDelete>(command);
-        empties = empties || method_as<amqp::QueuePurge>(command) ||
-                  (deletes && method_as<amqp::QueueDeclare>(command));
+        if (purges && std::holds_alternative<Publish>(command)) return true;
+        purges = purges || method_as<amqp::QueuePurge>(command);
+        if (const auto* const deletion = method_as<amqp::QueueDelete>(command))
+            deleted.insert(deletion->queue);
+        // An empty name stands for the channel's last declared queue, which may be this one.
+        const auto* const declaration = method_as<amqp::QueueDeclare>(command);
+        if (declaration && (deleted.contains(declaration->queue) || deleted.contains("")))
+            return true;
     }
     return false;
 }
@@ -95,12 +110,16 @@ bool has_uncommitted_acks(const ChannelState& channel) {
 }
 
 /// Each step of a channel extends the deadline if the channel would lose commands at it.
-Milliseconds deadline_of(const ParkedClose& close, const SessionState& session) {
+Milliseconds deadline_of(
+    const Topology& topology, const ParkedClose& close, const SessionState& session) {
     if (!session.stats->awaits_close_ok) return close.since + kExitTimeout;
     Milliseconds since = close.since;
     for (const auto& [id, channel] : session.channels) {
+        // Any close waits until that queue's node answers or is given up.
+        if (asks_unreplicated_queue(topology, *channel) && resets_queue(topology, *channel))
+            return Milliseconds::max();
         if (channel->advanced_at <= since) continue;
-        if (refills_queue(*channel) || has_uncommitted_acks(*channel) ||
+        if (resets_queue(topology, *channel) || has_uncommitted_acks(*channel) ||
             has_guarded_removal(*channel))
             since = channel->advanced_at;
     }
@@ -167,7 +186,7 @@ bool LeaderWait::has_pending_method(const SessionState& session) const {
         // Once the client has gone, a late removal would take the messages of the next program.
         if (has_exited && std::ranges::any_of(channel->deferred, may_remove_messages)) return false;
         if (!has_exited && has_removal(core_.topology, *channel)) return true;
-        if (!has_exited && core_.clustered() && refills_queue(*channel)) return true;
+        if (!has_exited && core_.clustered() && resets_queue(core_.topology, *channel)) return true;
         if (core_.clustered() && has_guarded_removal(*channel)) return true;
         commits = commits || has_uncommitted_acks(*channel);
         gets = gets || has_auto_ack_get(*channel);
@@ -189,7 +208,7 @@ void LeaderWait::resume_closes() {
         if (now < close.searched_at + search_interval(*session)) return false;
         close.searched_at = now;
         if (!has_pending_method(*session)) return true;
-        close.is_late = deadline_of(close, *session) <= now;
+        close.is_late = deadline_of(core_.topology, close, *session) <= now;
         return false;
     });
     sessions_.at_once(
@@ -202,9 +221,9 @@ bool LeaderWait::wait_with_close(SessionState& session, CloseSession& command) {
         return true;
     }
     for (const auto& [id, channel] : session.channels) {
-        const bool asks = channel->remote && channel->remote->asked;
-        if (asks && session.stats->awaits_close_ok && refills_queue(*channel))
-            sessions_.deny_close(key_of(*channel), kPublishesInDoubt);
+        if (channel->remote && session.stats->awaits_close_ok &&
+            resets_queue(core_.topology, *channel))
+            sessions_.deny_close(key_of(*channel), "a purge or deletion may have run too late");
     }
     const auto publishes = [](const auto& one) {
         return one.second->server_awaited_until &&

@@ -37,7 +37,7 @@ public:
     bool wait_with_commit(ChannelState& channel);
     /// Returns true, and parks the close, if it would discard publishes that wait for a leader.
     /// It also waits for the acks of a commit and, if the client awaits close-ok, for a deletion or
-    /// purge with no-wait or with a publish behind it.
+    /// purge with no-wait, or with a declaration or publish behind it.
     bool wait_with_close(SessionState& session, CloseSession& command);
     /// Runs the closes whose deletions, purges and commits have ended, or have taken too long.
     void resume_closes();

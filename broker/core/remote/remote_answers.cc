@@ -379,8 +379,9 @@ void RemoteAnswers::lose_place(RemoteNode& peer, const ChannelKey& key) {
 
 void RemoteAnswers::fail_asked(ChannelState& channel) {
     if (is_awaited_only_by_close(channel)) {
-        // A script may rely on the failed method's condition to guard them.
-        std::erase_if(channel.deferred, may_remove_messages);
+        // A script may guard its removals with a condition, or with an exclusive consumer.
+        if (channel.remote->is_guard || channel.remote->asked_slot != 0)
+            std::erase_if(channel.deferred, may_remove_messages);
         return answer_asked(channel, nullptr);
     }
     RemoteChannel& remote = *channel.remote;

@@ -47,6 +47,31 @@ protected:
         program.publish(1, "", "results", "done");
         program.send(0, amqp::ConnectionClose{});
     }
+    void reset_behind_commit_and_close() {
+        client.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+        pass(300);
+        nodes.stall(2, 1);
+        client.publish(1, "", "results", "old");
+        client.send(1, amqp::TxCommit{});
+        for (int purge = 0; purge < 2; ++purge)
+            client.send(1, amqp::QueuePurge{.queue = "results", .no_wait = true});
+        client.publish(1, "", "results", "done");
+        client.send(1, amqp::TxCommit{});
+        client.send(0, amqp::ConnectionClose{});
+        pass(10);
+        nodes.unstall_all();
+    }
+    void reset_behind_silent_node_and_close() {
+        home.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "local"});
+        publish_numbers(home, "results", 0, 3);
+        pass(300);
+        nodes.stall(0, 1);
+        for (const char* const queue : {"local", "results"})
+            client.send(1, amqp::QueuePurge{.queue = queue, .no_wait = true});
+        client.publish(1, "", "results", "done");
+        client.send(0, amqp::ConnectionClose{});
+        pass(10);
+    }
     void expect_result() {
         nodes.delay_groups(Milliseconds{0});
         pass(1000);
@@ -270,19 +295,16 @@ TEST_P(WaitingDeletionTest, ACloseKeepsAPublishBehindPurgesThatTakeLong) {
 }
 
 TEST_P(WaitingDeletionTest, ACloseKeepsAPublishBehindPurgesAndACommit) {
-    client.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
-    pass(300);
-    nodes.stall(2, 1);
-    client.publish(1, "", "results", "old");
-    client.send(1, amqp::TxCommit{});
-    for (int purge = 0; purge < 2; ++purge)
-        client.send(1, amqp::QueuePurge{.queue = "results", .no_wait = true});
-    client.publish(1, "", "results", "done");
-    client.send(1, amqp::TxCommit{});
-    client.send(0, amqp::ConnectionClose{});
-    pass(10);
-    nodes.unstall_all();
+    reset_behind_commit_and_close();
     expect_result();
+}
+
+TEST_P(WaitingDeletionTest, ACloseThatCannotWaitForTheCommitBeforeAResetFails) {
+    nodes.node(1).core().note_voters({cluster::NodeId(2), cluster::NodeId(8), cluster::NodeId(9)});
+    reset_behind_commit_and_close();
+    pass(1000);
+    for (int commit = 0; commit < 2; ++commit) client.expect<amqp::TxCommitOk>();
+    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
 }
 
 TEST_P(WaitingDeletionTest, ACloseThatCannotWaitForThePurgesBeforeAPublishFails) {
@@ -299,19 +321,48 @@ TEST_P(WaitingDeletionTest, ACloseThatCannotWaitForThePurgesBeforeAPublishFails)
     EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
 }
 
-TEST_P(WaitingDeletionTest, ACloseKeepsAPublishToAnUnreplicatedQueueThatIsDeclaredAgain) {
+TEST_P(WaitingDeletionTest, AResetWaitsForTheSilentNodeOfAnUnreplicatedQueue) {
+    reset_behind_silent_node_and_close();
+    pass(7000);
+    nodes.unstall_all();
+    expect_result();
+    client.expect<amqp::ConnectionCloseOk>();
+}
+
+TEST_P(WaitingDeletionTest, AResetRunsBehindAPurgeWhoseNodeIsLost) {
+    reset_behind_silent_node_and_close();
+    nodes.crash(0);
+    nodes.unstall_all();
+    pass(3000);
+    client.expect<amqp::ConnectionCloseOk>();
+    EXPECT_EQ(rest("results"), std::vector<Bytes>{"done"});
+}
+
+TEST_P(WaitingDeletionTest, ACloseDoesNotWaitForTheDeletionOfAnotherQueueThanItDeclares) {
+    home.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "local"});
+    pass(100);
+    nodes.stall(0, 1);
+    client.send(1, amqp::QueueDelete{.queue = "local", .no_wait = true});
+    client.send(1, amqp::QueueDeclare{.queue = "other", .no_wait = true});
+    client.send(0, amqp::ConnectionClose{});
+    pass(100);
+    EXPECT_TRUE(nodes.node(2).core().topology().find_vhost("/")->find_queue("other"));
+}
+
+TEST_P(WaitingDeletionTest, ACloseKeepsAnUnreplicatedQueueThatIsDeclaredAgain) {
     home.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "local"});
     pass(100);
     ASSERT_FALSE(entry(0, "local").replicated);
     nodes.stall(0, 1);
     client.send(1, amqp::QueueDelete{.queue = "local", .no_wait = true});
     client.send(1, amqp::QueueDeclare{.queue = "local", .no_wait = true});
-    client.publish(1, "", "local", "seed");
     client.send(0, amqp::ConnectionClose{});
     pass(10);
     nodes.unstall_all();
     pass(1000);
     client.expect<amqp::ConnectionCloseOk>();
+    home.publish(1, "", "local", "seed");
+    pass(100);
     EXPECT_EQ(rest("local"), std::vector<Bytes>{"seed"});
 }
 
