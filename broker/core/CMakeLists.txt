@@ -92,6 +92,7 @@ leveret_library(leveret_core CORE_HEADERS
         remote/outbox.cc
         remote/publish_confirms.cc
         remote/publish_retries.cc
+        remote/queue_resets.cc
         remote/remote_answers.cc
         remote/remote_mover.cc
         remote/remote_publishes.cc

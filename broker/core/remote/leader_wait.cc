@@ -4,9 +4,9 @@
 #include "broker/core/context/sessions.h"
 #include "broker/core/remote/forwarded_sessions.h"
 #include "broker/core/remote/publish_retries.h"
+#include "broker/core/remote/queue_resets.h"
 
 #include <algorithm>
-#include <set>
 
 namespace lvt::broker {
 
@@ -25,14 +25,6 @@ constexpr Milliseconds kCloseCheckInterval{50};
 constexpr Milliseconds kSearchIntervalMax{1000};
 constexpr std::int64_t kSearchedPerMillisecond = 16;
 
-/// Such a queue has no next leader that could answer in the place of its node.
-bool asks_unreplicated_queue(const Topology& topology, const ChannelState& channel) {
-    const RemoteChannel* const remote = channel.remote.get();
-    if (!remote || !remote->asked) return false;
-    const QueueEntry* const queue = topology.find_entry(remote->asked_queue);
-    return queue && !queue->replicated;
-}
-
 /// Returns true if the channel waits for a queue or its leader, and has yet to delete or purge a
 /// queue with no-wait.
 bool has_removal(const Topology& topology, const ChannelState& channel) {
@@ -42,7 +34,9 @@ bool has_removal(const Topology& topology, const ChannelState& channel) {
         return deletion && deletion->no_wait;
     };
     const RemoteChannel* const remote = channel.remote.get();
-    const bool asks = remote && remote->asked && !asks_unreplicated_queue(topology, channel);
+    const QueueEntry* const queue = remote ? topology.find_entry(remote->asked_queue) : nullptr;
+    // An unreplicated queue has no next leader that could answer.
+    const bool asks = remote && remote->asked && (!queue || queue->replicated);
     if (asks && remote->again && is_removal(*remote->again)) return true;
     return (asks || channel.parked == ParkReason::queue || channel.parked == ParkReason::leader) &&
            std::ranges::any_of(channel.deferred, is_removal);
@@ -54,31 +48,6 @@ bool has_guarded_removal(const ChannelState& channel) {
     for (const LaneCommand& command : channel.deferred) {
         if (has_guard && may_remove_messages(command)) return true;
         has_guard |= is_conditional_deletion(command);
-    }
-    return false;
-}
-
-/// Returns true if a publish waits behind a purge, or a declaration behind its queue's deletion.
-/// Unless each method is answered first, the later command can overtake the earlier one.
-bool resets_queue(const Topology& topology, const ChannelState& channel) {
-    if (channel.parked == ParkReason::alarm) return false;
-    std::set<ByteView> deleted;
-    const RemoteChannel* const remote = channel.remote.get();
-    if (remote && remote->asked && remote->asked_class == amqp::QueueDelete::kClassId &&
-        remote->asked_method == amqp::QueueDelete::kMethodId) {
-        if (const QueueEntry* const queue = topology.find_entry(remote->asked_queue))
-            deleted.insert(queue->name);
-    }
-    bool purges = false;
-    for (const LaneCommand& command : channel.deferred) {
-        if (purges && std::holds_alternative<Publish>(command)) return true;
-        purges = purges || method_as<amqp::QueuePurge>(command);
-        if (const auto* const deletion = method_as<amqp::QueueDelete>(command))
-            deleted.insert(deletion->queue);
-        // An empty name stands for the channel's last declared queue, which may be this one.
-        const auto* const declaration = method_as<amqp::QueueDeclare>(command);
-        if (declaration && (deleted.contains(declaration->queue) || deleted.contains("")))
-            return true;
     }
     return false;
 }
@@ -111,15 +80,13 @@ bool has_uncommitted_acks(const ChannelState& channel) {
 
 /// Each step of a channel extends the deadline if the channel would lose commands at it.
 Milliseconds deadline_of(
-    const Topology& topology, const ParkedClose& close, const SessionState& session) {
+    const Topology& topology, const Peers& peers, const ParkedClose& close,
+    const SessionState& session) {
     if (!session.stats->awaits_close_ok) return close.since + kExitTimeout;
     Milliseconds since = close.since;
     for (const auto& [id, channel] : session.channels) {
-        // Any close waits until that queue's node answers or is given up.
-        if (asks_unreplicated_queue(topology, *channel) && resets_queue(topology, *channel))
-            return Milliseconds::max();
         if (channel->advanced_at <= since) continue;
-        if (resets_queue(topology, *channel) || has_uncommitted_acks(*channel) ||
+        if (has_reset_at_risk(topology, peers, *channel) || has_uncommitted_acks(*channel) ||
             has_guarded_removal(*channel))
             since = channel->advanced_at;
     }
@@ -186,7 +153,8 @@ bool LeaderWait::has_pending_method(const SessionState& session) const {
         // Once the client has gone, a late removal would take the messages of the next program.
         if (has_exited && std::ranges::any_of(channel->deferred, may_remove_messages)) return false;
         if (!has_exited && has_removal(core_.topology, *channel)) return true;
-        if (!has_exited && core_.clustered() && resets_queue(core_.topology, *channel)) return true;
+        if (!has_exited && core_.clustered() && has_reset_at_risk(core_.topology, peers_, *channel))
+            return true;
         if (core_.clustered() && has_guarded_removal(*channel)) return true;
         commits = commits || has_uncommitted_acks(*channel);
         gets = gets || has_auto_ack_get(*channel);
@@ -208,7 +176,7 @@ void LeaderWait::resume_closes() {
         if (now < close.searched_at + search_interval(*session)) return false;
         close.searched_at = now;
         if (!has_pending_method(*session)) return true;
-        close.is_late = deadline_of(core_.topology, close, *session) <= now;
+        close.is_late = deadline_of(core_.topology, peers_, close, *session) <= now;
         return false;
     });
     sessions_.at_once(
@@ -222,7 +190,7 @@ bool LeaderWait::wait_with_close(SessionState& session, CloseSession& command) {
     }
     for (const auto& [id, channel] : session.channels) {
         if (channel->remote && session.stats->awaits_close_ok &&
-            resets_queue(core_.topology, *channel))
+            has_reset_at_risk(core_.topology, peers_, *channel))
             sessions_.deny_close(key_of(*channel), "a purge or deletion may have run too late");
     }
     const auto publishes = [](const auto& one) {

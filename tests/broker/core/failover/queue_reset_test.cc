@@ -1,0 +1,153 @@
+// Tests scripts that reset queues at other nodes with no-wait, and then close their connection.
+#include "tests/broker/core/failover/failover_fixture.h"
+
+namespace lvt::broker {
+namespace {
+
+/// Node 0 leads the empty queue "work", and node 2 leads "results".
+class QueueResetTest : public FailoverTest {
+protected:
+    QueueResetTest() {
+        nodes.node(0).begin(ChangeDefinitions{{RaiseFeatureLevel{kFeatureLevel}}, {}});
+        pass(100);
+        home.declare_queue(1, "work");
+        nodes.client(2).declare_queue(1, "results");
+    }
+    void reset_behind_commit_and_close() {
+        client.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+        pass(300);
+        nodes.stall(2, 1);
+        client.publish(1, "", "results", "old");
+        client.send(1, amqp::TxCommit{});
+        for (int purge = 0; purge < 2; ++purge)
+            client.send(1, amqp::QueuePurge{.queue = "results", .no_wait = true});
+        client.publish(1, "", "results", "done");
+        client.send(1, amqp::TxCommit{});
+        client.send(0, amqp::ConnectionClose{});
+        pass(10);
+        nodes.unstall_all();
+    }
+    void reset_behind_silent_node_and_close() {
+        home.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "local"});
+        publish_numbers(home, "results", 0, 3);
+        pass(300);
+        nodes.stall(0, 1);
+        for (const char* const queue : {"local", "local", "results"})
+            client.send(1, amqp::QueuePurge{.queue = queue, .no_wait = true});
+        client.publish(1, "", "results", "done");
+        client.send(0, amqp::ConnectionClose{});
+        pass(100);
+    }
+    void expect_result() {
+        pass(1000);
+        EXPECT_EQ(rest("results"), std::vector<Bytes>{"done"});
+    }
+};
+
+INSTANTIATE_TEST_SUITE_P(Modes, QueueResetTest, remote_modes(), name_of_mode);
+
+TEST_P(QueueResetTest, AWaveOfWaitingClosesEndsWithTheirPurges) {
+    std::vector<SimClient*> programs(140);
+    for (SimClient*& program : programs) program = &nodes.client(1);
+    nodes.stall(0, 1);
+    for (SimClient* const program : programs) {
+        program->send(1, amqp::QueuePurge{.queue = "work", .no_wait = true});
+        program->send(0, amqp::ConnectionClose{});
+    }
+    pass(10);
+    nodes.unstall_all();
+    pass(500);
+    for (SimClient* const program : programs) program->expect<amqp::ConnectionCloseOk>();
+}
+
+TEST_P(QueueResetTest, ACloseKeepsAPublishBehindPurgesThatTakeLong) {
+    pass(300);
+    nodes.stall(2, 1);
+    for (const char* const queue : {"results", "work", "results", "results"})
+        client.send(1, amqp::QueuePurge{.queue = queue, .no_wait = true});
+    client.publish(1, "", "results", "done");
+    client.send(0, amqp::ConnectionClose{});
+    pass(3000);
+    nodes.unstall_all();
+    nodes.stall(0, 1);
+    pass(3000);
+    nodes.unstall_all();
+    expect_result();
+    client.expect<amqp::ConnectionCloseOk>();
+}
+
+TEST_P(QueueResetTest, ACloseKeepsAPublishBehindPurgesAndACommit) {
+    reset_behind_commit_and_close();
+    expect_result();
+}
+
+TEST_P(QueueResetTest, ACloseThatCannotWaitForTheCommitBeforeAResetFails) {
+    nodes.node(1).core().note_voters({cluster::NodeId(2), cluster::NodeId(8), cluster::NodeId(9)});
+    reset_behind_commit_and_close();
+    pass(1000);
+    for (int commit = 0; commit < 2; ++commit) client.expect<amqp::TxCommitOk>();
+    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
+}
+
+TEST_P(QueueResetTest, ACloseThatCannotWaitForThePurgesBeforeAPublishFails) {
+    pass(300);
+    nodes.node(1).core().note_voters({cluster::NodeId(2), cluster::NodeId(8), cluster::NodeId(9)});
+    nodes.stall(2, 1);
+    for (int purge = 0; purge < 2; ++purge)
+        client.send(1, amqp::QueuePurge{.queue = "results", .no_wait = true});
+    client.publish(1, "", "results", "done");
+    client.send(0, amqp::ConnectionClose{});
+    pass(10);
+    nodes.unstall_all();
+    pass(1000);
+    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
+}
+
+TEST_P(QueueResetTest, AResetDoesNotWaitForTheSilentNodeOfOtherQueues) {
+    reset_behind_silent_node_and_close();
+    EXPECT_EQ(entry(2, "results").here->order.ready(), 1U);
+    pass(7000);
+    nodes.unstall_all();
+    expect_result();
+    client.expect<amqp::ConnectionCloseOk>();
+}
+
+TEST_P(QueueResetTest, AResetRunsBehindPurgesWhoseNodeIsLost) {
+    reset_behind_silent_node_and_close();
+    nodes.crash(0);
+    nodes.unstall_all();
+    pass(3000);
+    client.expect<amqp::ConnectionCloseOk>();
+    EXPECT_EQ(rest("results"), std::vector<Bytes>{"done"});
+}
+
+TEST_P(QueueResetTest, ACloseDoesNotWaitForTheDeletionOfAnotherQueueThanItDeclares) {
+    home.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "local"});
+    pass(100);
+    nodes.stall(0, 1);
+    client.send(1, amqp::QueueDelete{.queue = "local", .no_wait = true});
+    client.send(1, amqp::QueueDeclare{.queue = "other", .no_wait = true});
+    client.send(0, amqp::ConnectionClose{});
+    pass(100);
+    EXPECT_TRUE(nodes.node(2).core().topology().find_vhost("/")->find_queue("other"));
+}
+
+TEST_P(QueueResetTest, ACloseKeepsAnUnreplicatedQueueThatIsDeclaredAgain) {
+    home.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "local"});
+    pass(100);
+    ASSERT_FALSE(entry(0, "local").replicated);
+    nodes.stall(0, 1);
+    client.send(1, amqp::QueueDelete{.queue = "local", .no_wait = true});
+    client.send(1, amqp::QueueDeclare{.queue = "local", .no_wait = true});
+    client.send(0, amqp::ConnectionClose{});
+    pass(10);
+    nodes.unstall_all();
+    pass(1000);
+    client.expect<amqp::ConnectionCloseOk>();
+    home.publish(1, "", "local", "seed");
+    pass(100);
+    EXPECT_EQ(rest("local"), std::vector<Bytes>{"seed"});
+}
+
+}  // namespace
+}  // namespace lvt::broker
