@@ -23,7 +23,7 @@ constexpr Milliseconds kMethodTimeout{5000};
 constexpr Milliseconds kExitTimeout{250};
 constexpr Milliseconds kCloseCheckInterval{50};
 constexpr Milliseconds kSearchIntervalMax{1000};
-constexpr std::int64_t kSearchedPerMillisecond = 16;
+constexpr std::int64_t kSearchedPerMillisecond = 250;
 
 /// Returns true if the channel waits for a queue or its leader, and has yet to delete or purge a
 /// queue with no-wait.
@@ -93,12 +93,13 @@ Milliseconds deadline_of(
     return since + kMethodTimeout;
 }
 
-/// A search of a long script in each turn would stall the node, so the pause grows with its size.
-Milliseconds search_interval(const SessionState& session) {
+/// A search of all scripts in each turn would stall the node, so the pause grows with their size.
+/// The result assumes that the other waiting closes have as many commands as this one.
+Milliseconds search_interval(const SessionState& session, std::int64_t closes) {
     if (session.closing || !session.stats->awaits_close_ok) return Milliseconds{0};
     std::int64_t commands = 0;
     for (const auto& [id, channel] : session.channels) commands += std::ssize(channel->deferred);
-    return std::min(Milliseconds{commands / kSearchedPerMillisecond}, kSearchIntervalMax);
+    return std::min(Milliseconds{closes * commands / kSearchedPerMillisecond}, kSearchIntervalMax);
 }
 
 }  // namespace
@@ -169,11 +170,16 @@ std::optional<Milliseconds> LeaderWait::next_close_deadline() const {
 }
 
 void LeaderWait::resume_closes() {
-    sessions_.resume_closes(ParkReason::queue, [this](ParkedClose& close) {
+    std::int64_t closes = 0;
+    sessions_.resume_closes(ParkReason::queue, [&closes](const ParkedClose& /*close*/) {
+        ++closes;
+        return false;
+    });
+    sessions_.resume_closes(ParkReason::queue, [this, closes](ParkedClose& close) {
         const SessionState* const session = sessions_.find(close.lane, close.command.session);
         if (!session || core_.stopping) return true;
         const Milliseconds now = core_.now.monotonic;
-        if (now < close.searched_at + search_interval(*session)) return false;
+        if (now < close.searched_at + search_interval(*session, closes)) return false;
         close.searched_at = now;
         if (!has_pending_method(*session)) return true;
         close.is_late = deadline_of(core_.topology, peers_, close, *session) <= now;
