@@ -11,6 +11,7 @@ import platform
 import re
 import statistics
 import sys
+import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration/helpers"))
@@ -24,6 +25,8 @@ SAMPLES = 7
 TOLERANCE = 0.03
 # The broker's timers may add so many allocations or system calls to a whole measurement.
 SLACK = 20
+# They also add up to this work in each second, so a measurement on a busy machine counts more.
+TIMER_WORK_PER_SECOND = {"instructions": 45_000, "allocations": 20, "system calls": 45}
 
 
 def toolchain(binary):
@@ -45,9 +48,10 @@ def samples(binary, name):
         overheads = [broker.take_counts() for _ in range(3)]
         overhead = {count: min(one[count] for one in overheads) for count in COUNTS}
         for _ in range(SAMPLES):
+            start = time.monotonic()
             messages = sum(itertools.islice(steps, rounds))
             counts = broker.take_counts()
-            yield {"messages": messages,
+            yield {"messages": messages, "seconds": time.monotonic() - start,
                    **{one: max(0, counts[one] - overhead[one]) / messages for one in COUNTS}}
 
 
@@ -55,6 +59,11 @@ def measure(binary, name):
     taken = list(samples(binary, name))
     return {count: round(statistics.median(one[count] for one in taken), digits)
             for count, digits in zip(COUNTS, (None, 4, 4))}
+
+
+def limit(count, recorded, measurement):
+    timer_work = SLACK + TIMER_WORK_PER_SECOND[count] * measurement["seconds"]
+    return recorded[count] * (1 + TOLERANCE) + timer_work / measurement["messages"]
 
 
 def excess(measurements, recorded):
@@ -65,7 +74,7 @@ def excess(measurements, recorded):
     lowest = dict.fromkeys(recorded, float("inf"))
     for one in measurements:
         lowest = {count: min(value, one[count]) for count, value in lowest.items()
-                  if one[count] > recorded[count] * (1 + TOLERANCE) + SLACK / one["messages"]}
+                  if one[count] > limit(count, recorded, one)}
         if not lowest:
             break
     return lowest

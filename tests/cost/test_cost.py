@@ -18,11 +18,20 @@ class Rules(unittest.TestCase):
 
     def test_a_count_fails_only_if_all_measurements_exceed_the_limit(self):
         def excess(*values):
-            return counts.excess([{"messages": 1000, "a": a, "b": b} for a, b in values],
-                                 {"a": 100, "b": 100})
+            return counts.excess(
+                [{"messages": 1000, "seconds": 0, "instructions": one, "allocations": other}
+                 for one, other in values], {"instructions": 100, "allocations": 100})
 
         self.assertEqual({}, excess((102, 110), (110, 90)))
-        self.assertEqual({"b": 104}, excess((102, 104), (110, 105)))
+        self.assertEqual({"allocations": 104}, excess((102, 104), (110, 105)))
+
+    def test_only_a_long_measurement_may_count_more_work_of_timers(self):
+        def excess(seconds):
+            return counts.excess([{"messages": 100, "seconds": seconds, "instructions": 21_000}],
+                                 {"instructions": 20_000})
+
+        self.assertEqual({"instructions": 21_000}, excess(0.3))
+        self.assertEqual({}, excess(3))
 
 
 class Workloads(unittest.TestCase):
