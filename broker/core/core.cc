@@ -299,7 +299,7 @@ TurnOutput& CoreState::end_turn(Time now) {
     if (!core_.stopping) trim_caches(core_);
     consumers_.large().resume_queues();
     do {
-        if (sessions_.begin_close_check()) {
+        if (sessions_.has_parked_closes() && sessions_.begin_close_check()) {
             access_.resume_closes();
             leader_wait_.resume_closes();
         }
@@ -357,8 +357,10 @@ std::optional<Milliseconds> CoreState::next_deadline() const {
     consider(flow_control_.next_deadline());
     consider(sampler_.next());
     consider(logins_.next_deadline());
-    consider(sessions_.skipped_close_check());
-    consider(leader_wait_.next_close_deadline());
+    if (sessions_.has_parked_closes()) {
+        consider(sessions_.skipped_close_check());
+        consider(leader_wait_.next_close_deadline());
+    }
     if (core_.clustered()) {
         consider(changes_.next_deadline());
         consider(operations_.next_deadline());

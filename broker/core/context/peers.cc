@@ -49,6 +49,11 @@ RemoteNode* Peers::reachable(cluster::NodeId id) const {
     return found != peers_.end() && found->second->up ? found->second.get() : nullptr;
 }
 
+bool Peers::was_lost_since(cluster::NodeId id, Milliseconds time) const {
+    const auto found = peers_.find(id);
+    return found != peers_.end() && found->second->lost_at >= time;
+}
+
 bool Peers::any_behind() const {
     return std::ranges::any_of(peers_, [](const auto& entry) {
         return entry.second->unanswered_bytes > kPeerUnansweredBytesMax / 2;
@@ -84,6 +89,7 @@ bool Peers::reaches_majority() const {
 
 void Peers::end_stream(RemoteNode& peer) {
     if (!std::exchange(peer.up, false)) return;
+    peer.lost_at = core_.now.monotonic;
     peer.greeted = false;
     peer.items_known = kFirstItems;
     core_.peer_levels.erase(peer.id);

@@ -31,6 +31,8 @@ public:
     /// Returns null if there is no stream to the node.
     RemoteNode* reachable(cluster::NodeId id) const;
     RemoteNode* reachable_home(const QueueEntry& queue) const { return reachable(queue.server); }
+    /// Returns true if the last stream to the node has ended at that monotonic time, or later.
+    bool was_lost_since(cluster::NodeId id, Milliseconds time) const;
     /// Returns the error for a client whose queue is on an unreachable node.
     amqp::AmqpError unreachable(const QueueEntry& queue) const;
     /// Returns true while a node has so many unanswered publishes that publishers stay throttled.

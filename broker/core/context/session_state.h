@@ -219,10 +219,11 @@ struct SessionState : Principal {
     storage::QueueUid throttled_for;
     /// Published while the memory alarm is on, less what it was given: octets. See is_spared().
     std::uint64_t spared_bytes = 0;
+    /// The connection's close has had to wait since this monotonic time, so its client takes no
+    /// more deliveries.
+    std::optional<Milliseconds> leaving_since;
     /// Commands or the close of the connection are parked for a later turn.
     bool waits_for_turn = false;
-    /// The connection's close has had to wait, so its client takes no more deliveries.
-    bool is_leaving = false;
     /// See Login.
     bool internal = false;
     bool owner = false;

@@ -80,6 +80,10 @@ bool may_remove_messages(const LaneCommand& command) {
            method_as<amqp::ExchangeUnbind>(command) || std::holds_alternative<Consume>(command);
 }
 
+bool awaits_only_close(const SessionState& session) {
+    return session.leaving_since && session.stats->awaits_close_ok && !session.closing;
+}
+
 Sessions::Sessions(CoreContext& core, std::size_t lanes, SessionListener& listener)
     : core_(core), listener_(listener), sessions_(lanes + 1) {
     core_.output.effects.resize(sessions_.size());
@@ -196,6 +200,11 @@ void Sessions::drop_guarded(ChannelState& channel) {
         return deletion ? !deletion->if_empty : may_remove_messages(command);
     };
     if (std::erase_if(channel.deferred, needs_guard) > 0) deny_close(key_of(channel), kNotDeleted);
+}
+
+void Sessions::drop_removals(ChannelState& channel) {
+    if (std::erase_if(channel.deferred, may_remove_messages) > 0)
+        deny_close(key_of(channel), kNotDeleted);
 }
 
 void Sessions::forget_session(const ChannelKey& key) {
@@ -352,14 +361,13 @@ void Sessions::park_close(SessionState& session, CloseSession command, ParkReaso
     // The client is leaving, so a delivery without acknowledgement would be lost.
     constexpr std::uint64_t kMoreThanAnyWindow = std::uint64_t{1} << 40;
     session.delivery_credit.take(kMoreThanAnyWindow);
-    session.is_leaving = true;
+    if (!session.leaving_since) session.leaving_since = core_.now.monotonic;
     listener_.on_client_gone(session);
 }
 
 bool Sessions::begin_close_check() {
     constexpr std::int64_t kClosesPerMillisecond = 64;
     skipped_close_check_.reset();
-    if (closes_.empty()) return false;
     if (core_.now.monotonic < next_close_check_ && !core_.stopping) {
         skipped_close_check_ = next_close_check_;
         return false;

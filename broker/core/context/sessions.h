@@ -24,6 +24,9 @@ bool is_conditional_deletion(const LaneCommand& command);
 /// Returns true for a deletion, purge or unbind, and for a new consumer, whose end would delete an
 /// auto-delete queue.
 bool may_remove_messages(const LaneCommand& command);
+/// Returns true if the client awaits only close-ok. It would miss the error of a method with
+/// no-wait, so the publishes and acks behind that method must still run.
+bool awaits_only_close(const SessionState& session);
 
 class SessionListener {
 public:
@@ -148,6 +151,8 @@ public:
     /// Drops the removals behind a conditional deletion whose result a close does not wait for.
     /// A deletion with if-empty stays, because it guards itself.
     void drop_guarded(ChannelState& channel);
+    /// Drops the removals behind a guard whose node was lost, and denies the close if it had any.
+    void drop_removals(ChannelState& channel);
     /// Pauses the channel. resume() runs the command again, ahead of the deferred ones.
     void park(ChannelState& channel, LaneCommand command, ParkReason reason);
     /// Parks the command until the queue can deliver, or has read messages from the store.
@@ -163,6 +168,7 @@ public:
     void resume_yielded();
 
     void park_close(SessionState& session, CloseSession command, ParkReason reason);
+    bool has_parked_closes() const { return !closes_.empty(); }
     /// Returns true if the parked closes may be checked now. A check visits them all, so the pause
     /// after it grows with their number.
     bool begin_close_check();

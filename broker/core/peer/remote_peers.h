@@ -148,6 +148,8 @@ struct RemoteNode {
     Bytes name;
     /// There is a stream to it.
     bool up = false;
+    /// Its last stream has ended at this monotonic time.
+    std::optional<Milliseconds> lost_at;
     bool greeted = false;
     /// Kinds of items (PeerItem).
     std::size_t items_known = kFirstItems;
@@ -360,6 +362,10 @@ struct RemoteChannel {
             if (one.peer == peer) return &one;
         }
         return nullptr;
+    }
+    template <class M>
+    bool awaits() const {
+        return asked && asked_class == M::kClassId && asked_method == M::kMethodId;
     }
     bool awaits_guard() const { return asked && is_guard; }
     RemoteConsumer* consumer(ConsumerSlot slot) {

@@ -17,7 +17,7 @@ constexpr Milliseconds kMoveRetry{250};
 
 /// Returns true if the client has left or closed the channel, but that close has to wait.
 bool discards_deliveries(const ChannelState& channel) {
-    return channel.session->is_leaving ||
+    return channel.session->leaving_since ||
            (!channel.deferred.empty() &&
             std::holds_alternative<CloseChannel>(channel.deferred.back()));
 }

@@ -18,6 +18,9 @@ constexpr Milliseconds kDeletionRetry{50};
 /// A close waits this long for a deletion, purge or commit. That covers an election and the wait
 /// for consumers.
 constexpr Milliseconds kMethodTimeout{5000};
+/// A node that hangs is given up within twenty seconds. A close awaits its reply in any case, so a
+/// shorter wait would only drop or reorder the commands behind that reply.
+constexpr Milliseconds kReplyTimeout{25'000};
 /// The commit of a client that has exited gets only this long, because the connection still holds
 /// its exclusive queues and deliveries when the program is started again.
 constexpr Milliseconds kExitTimeout{250};
@@ -59,9 +62,7 @@ bool has_auto_ack_get(const ChannelState& channel) {
         return get && get->no_ack;
     };
     const RemoteChannel* const remote = channel.remote.get();
-    const bool has_forwarded_get = remote && remote->asked &&
-                                   remote->asked_class == amqp::BasicGet::kClassId &&
-                                   remote->asked_method == amqp::BasicGet::kMethodId;
+    const bool has_forwarded_get = remote && remote->awaits<amqp::BasicGet>();
     return (has_forwarded_get && (!remote->again || is_auto_ack_get(*remote->again))) ||
            std::ranges::any_of(channel.deferred, is_auto_ack_get);
 }
@@ -83,14 +84,17 @@ Milliseconds deadline_of(
     const Topology& topology, const Peers& peers, const ParkedClose& close,
     const SessionState& session) {
     if (!session.stats->awaits_close_ok) return close.since + kExitTimeout;
-    Milliseconds since = close.since;
+    Milliseconds deadline = close.since + kMethodTimeout;
     for (const auto& [id, channel] : session.channels) {
-        if (channel->advanced_at <= since) continue;
+        const bool awaits_reply = channel->parked == ParkReason::none;
+        const Milliseconds extended = std::max(close.since, channel->advanced_at) +
+                                      (awaits_reply ? kReplyTimeout : kMethodTimeout);
+        if (extended <= deadline) continue;
         if (has_reset_at_risk(topology, peers, *channel) || has_uncommitted_acks(*channel) ||
             has_guarded_removal(*channel))
-            since = channel->advanced_at;
+            deadline = extended;
     }
-    return since + kMethodTimeout;
+    return deadline;
 }
 
 /// A search of all scripts in each turn would stall the node, so the pause grows with their size.

@@ -30,9 +30,7 @@ bool has_reset_at_risk(const Topology& topology, const Peers& peers, const Chann
     if (const RemoteChannel* const remote = channel.remote.get(); remote && remote->asked) {
         asked_nodes.insert(remote->asked);
         const QueueEntry* const queue = topology.find_entry(remote->asked_queue);
-        if (queue && remote->asked_class == amqp::QueueDelete::kClassId &&
-            remote->asked_method == amqp::QueueDelete::kMethodId)
-            deleted.insert(queue->name);
+        if (queue && remote->awaits<amqp::QueueDelete>()) deleted.insert(queue->name);
     }
     ByteView last_declared = channel.last_queue;
     for (const LaneCommand& command : channel.deferred) {

@@ -25,12 +25,9 @@ bool is_current_consumer(const RemoteChannel& remote, const RemoteNode& peer, Co
     return remote.consumes_at(slot) == &peer && !remote.asks_to_consume(&peer, slot);
 }
 
-/// Returns true if only the connection's close awaits the forwarded method. Its client would miss
-/// an error, so the publishes and acks behind the method must still run.
+/// Returns true if only the connection's close awaits the forwarded method.
 bool is_awaited_only_by_close(const ChannelState& channel) {
-    const SessionState& session = *channel.session;
-    return channel.remote->silent && session.is_leaving && session.stats->awaits_close_ok &&
-           !session.closing;
+    return channel.remote->silent && awaits_only_close(*channel.session);
 }
 
 /// Gives up the session's methods at `peer` that only its close awaits. Returns true if it had any.
@@ -378,13 +375,17 @@ void RemoteAnswers::lose_place(RemoteNode& peer, const ChannelKey& key) {
 }
 
 void RemoteAnswers::fail_asked(ChannelState& channel) {
+    RemoteChannel& remote = *channel.remote;
     if (is_awaited_only_by_close(channel)) {
         // A script may guard its removals with a condition, or with an exclusive consumer.
-        if (channel.remote->is_guard || channel.remote->asked_slot != 0)
-            std::erase_if(channel.deferred, may_remove_messages);
+        if (remote.is_guard || remote.awaits<amqp::BasicConsume>()) {
+            if (remote.asked->up)
+                std::erase_if(channel.deferred, may_remove_messages);
+            else
+                sessions_.drop_removals(channel);
+        }
         return answer_asked(channel, nullptr);
     }
-    RemoteChannel& remote = *channel.remote;
     const QueueEntry* const queue = core_.topology.find_entry(remote.asked_queue);
     AmqpError error =
         queue ? peers_.unreachable(*queue) : AmqpError{ReplyCode::not_found, "the queue is gone"};

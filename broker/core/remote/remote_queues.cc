@@ -107,6 +107,15 @@ void RemoteQueues::await_answer(
     sessions_.pause(channel);
 }
 
+bool RemoteQueues::skip_if_lost(ChannelState& channel, const QueueEntry& queue, bool is_guard) {
+    const SessionState& session = *channel.session;
+    if (queue.replicated || !awaits_only_close(session) ||
+        !peers_.was_lost_since(queue.server, *session.leaving_since))
+        return false;
+    if (is_guard) sessions_.drop_removals(channel);
+    return true;
+}
+
 template <class M>
 Done RemoteQueues::forward_method(
     ChannelState& channel, const QueueEntry& queue, M method, bool silent) {
@@ -118,10 +127,13 @@ Done RemoteQueues::forward_method(
         if constexpr (requires { same.no_wait; }) same.no_wait = silent;
         again = perform_again(channel, std::move(same));
     }
+    bool is_guard = false;
+    if constexpr (std::is_same_v<M, amqp::QueueDelete>)
+        is_guard = method.if_empty || method.if_unused;
+    if (!place && silent && skip_if_lost(channel, queue, is_guard)) return {};
     if (!place) return leader_wait_.wait(channel, queue, std::move(again));
     await_answer<M>(channel, *place->peer, queue.uid, silent);
-    if constexpr (std::is_same_v<M, amqp::QueueDelete>)
-        channel.remote->is_guard = method.if_empty || method.if_unused;
+    channel.remote->is_guard = is_guard;
     send_method(*place, std::move(method));
     channel.remote->again = std::move(again);
     return {};
@@ -172,7 +184,7 @@ Done RemoteQueues::get(
 }
 
 Done RemoteQueues::consume(ChannelState& channel, const QueueEntry& queue, const Consume& command) {
-    if (channel.session->is_leaving && command.method->no_ack) return {};
+    if (channel.session->leaving_since && command.method->no_ack) return {};
     if (!ShortView::of(queue.name)) return not_forwardable(queue);
     const RemoteChannel::Place* const place = reach(channel, queue);
     std::optional<LaneCommand> again;
@@ -183,6 +195,7 @@ Done RemoteQueues::consume(ChannelState& channel, const QueueEntry& queue, const
             command.slot,
             std::make_unique<amqp::BasicConsume>(*command.method)};
     }
+    if (!place && command.method->no_wait && skip_if_lost(channel, queue, true)) return {};
     if (!place) return leader_wait_.wait(channel, queue, std::move(again));
     auto method = std::make_unique<amqp::BasicConsume>(*command.method);
     method->queue = queue.name;

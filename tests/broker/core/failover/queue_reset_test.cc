@@ -4,6 +4,8 @@
 namespace lvt::broker {
 namespace {
 
+amqp::QueuePurge purge_of(const char* queue) { return {.queue = queue, .no_wait = true}; }
+
 /// Node 0 leads the empty queue "work", and node 2 leads "results".
 class QueueResetTest : public FailoverTest {
 protected:
@@ -27,16 +29,22 @@ protected:
         pass(10);
         nodes.unstall_all();
     }
-    void reset_behind_silent_node_and_close() {
+    /// Sends the methods and a reset of "results", while the node of the queue "local" is silent.
+    void reset_behind(const std::vector<amqp::Method>& methods) {
         home.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "local"});
         publish_numbers(home, "results", 0, 3);
         pass(300);
         nodes.stall(0, 1);
-        for (const char* const queue : {"local", "local", "results"})
-            client.send(1, amqp::QueuePurge{.queue = queue, .no_wait = true});
+        for (const amqp::Method& method : methods) client.send(1, method);
+        client.send(1, purge_of("results"));
         client.publish(1, "", "results", "done");
         client.send(0, amqp::ConnectionClose{});
         pass(100);
+    }
+    void lose_silent_node() {
+        nodes.crash(0);
+        nodes.unstall_all();
+        pass(3000);
     }
     void expect_result() {
         pass(1000);
@@ -104,7 +112,7 @@ TEST_P(QueueResetTest, ACloseThatCannotWaitForThePurgesBeforeAPublishFails) {
 }
 
 TEST_P(QueueResetTest, AResetDoesNotWaitForTheSilentNodeOfOtherQueues) {
-    reset_behind_silent_node_and_close();
+    reset_behind({purge_of("local"), purge_of("local")});
     EXPECT_EQ(entry(2, "results").here->order.ready(), 1U);
     pass(7000);
     nodes.unstall_all();
@@ -113,12 +121,52 @@ TEST_P(QueueResetTest, AResetDoesNotWaitForTheSilentNodeOfOtherQueues) {
 }
 
 TEST_P(QueueResetTest, AResetRunsBehindPurgesWhoseNodeIsLost) {
-    reset_behind_silent_node_and_close();
-    nodes.crash(0);
-    nodes.unstall_all();
-    pass(3000);
+    reset_behind({purge_of("local"), purge_of("local")});
+    lose_silent_node();
     client.expect<amqp::ConnectionCloseOk>();
     EXPECT_EQ(rest("results"), std::vector<Bytes>{"done"});
+}
+
+TEST_P(QueueResetTest, ACloseWaitsAsLongAsANodeMayHang) {
+    reset_behind({purge_of("local"), purge_of("results")});
+    pass(20'000);
+    nodes.unstall_all();
+    expect_result();
+    client.expect<amqp::ConnectionCloseOk>();
+}
+
+TEST_P(QueueResetTest, ACloseFailsIfANodeNeitherRepliesNorIsLost) {
+    reset_behind({purge_of("local"), purge_of("results")});
+    pass(26'000);
+    nodes.unstall_all();
+    pass(1000);
+    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
+}
+
+TEST_P(QueueResetTest, AWaitingCloseSkipsAllMethodsForANodeThatIsLost) {
+    reset_behind({purge_of("local"), purge_of("local"), purge_of("local"), purge_of("results")});
+    lose_silent_node();
+    client.expect<amqp::ConnectionCloseOk>();
+    EXPECT_EQ(rest("results"), std::vector<Bytes>{"done"});
+}
+
+TEST_P(QueueResetTest, ACloseFailsIfItDropsPurgesBehindAGuardThatWasSentToALostNode) {
+    reset_behind(
+        {amqp::QueueDelete{.queue = "local", .if_empty = true, .no_wait = true},
+         purge_of("results")});
+    lose_silent_node();
+    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
+    EXPECT_EQ(rest("results").size(), 4U);
+}
+
+TEST_P(QueueResetTest, ACloseFailsIfItDropsPurgesBehindAGuardThatItSkips) {
+    reset_behind(
+        {purge_of("local"),
+         amqp::BasicConsume{.queue = "local", .exclusive = true, .no_wait = true},
+         purge_of("results")});
+    lose_silent_node();
+    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
+    EXPECT_EQ(rest("results").size(), 4U);
 }
 
 TEST_P(QueueResetTest, ACloseDoesNotWaitForTheDeletionOfAnotherQueueThanItDeclares) {
