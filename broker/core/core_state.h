@@ -228,7 +228,7 @@ private:
     void on_yield(SessionState& session, bool waits) override {
         flow_control_.set(session, ThrottleReason::turn, waits);
     }
-    void on_client_gone(SessionState& session) override { RemoteQueues::cancel_auto_acks(session); }
+    void on_client_gone(SessionState& session) override { remote_.stop_consumers(session); }
     // PeerListener
     Result<void> take(RemoteNode& peer, PeerItem& item) override;
     void on_batch_handled(RemoteNode& peer) override { forwarded_publishes_.answer(peer); }

@@ -104,6 +104,7 @@ void FlowControl::refresh() {
     }
     if (alarm == core_.alarm) return;
     if (!core_.alarm.any()) {
+        alarm_since_ = core_.now.monotonic;
         for (const auto& lane : sessions_.all()) {
             for (const auto& session : lane)
                 if (session) session->spared_bytes = 0;
@@ -145,6 +146,8 @@ bool FlowControl::is_exempt(const SessionState& session) const {
 /// A connection that consumes about as much as it publishes adds no memory, so it is not blocked.
 bool FlowControl::is_spared(SessionState& session, const Message& message) const {
     if (is_exempt(session)) return true;
+    // The publishes before a waiting close are in memory, and were sent before the alarm began.
+    if (session.leaving_since && *session.leaving_since < alarm_since_) return true;
     // While deliveries use up their share of the memory, only their workers can end the alarm.
     const bool spares_small = core_.alarm.spares_small;
     if (core_.alarm.disk || (!spares_small && core_.all_unacked.available())) return false;

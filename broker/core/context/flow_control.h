@@ -90,6 +90,8 @@ private:
     Sessions& sessions_;
     Peers& peers_;
     AlarmState own_alarm_;
+    /// The current alarm of this node or another one has begun at this monotonic time.
+    Milliseconds alarm_since_{0};
     /// At the last check, the unacknowledged messages alone kept this node's memory alarm on.
     bool spares_workers_ = false;
     /// In the alarm of a broker without a store, workers publish while messages take less than this.

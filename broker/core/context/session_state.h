@@ -131,12 +131,14 @@ struct ChannelState {
 
     /// An answer is held back (a commit, a read): what comes after it waits, in order.
     bool waiting = false;
+    /// The channel waits for a change of definitions. Only its result or a close ends that wait.
+    bool awaits_proposal = false;
     /// What the command at the front of `deferred` waits for (see Sessions::park).
     ParkReason parked = ParkReason::none;
     /// Sessions::drop_guarded has searched `deferred`, to which a closing client adds nothing.
     bool has_dropped_guarded = false;
     std::list<LaneCommand> deferred;
-    /// This is the monotonic time of the last commit, or of the last reply to a forwarded method.
+    /// This is the monotonic time of the last commit, change of definitions or forwarded reply.
     Milliseconds advanced_at{0};
     /// Nobody serves a queue that the command at the front of what is deferred is about. It is given up then.
     std::optional<Milliseconds> server_awaited_until;

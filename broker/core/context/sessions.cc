@@ -157,10 +157,11 @@ void Sessions::drain_deferred(SessionState& session, ChannelId id) {
             if (channel->remote && channel->remote->awaits_guard()) drop_guarded(*channel);
             const std::size_t before = channel->deferred.size();
             const std::uint64_t proposal = session.last_proposal;
+            channel->awaits_proposal = false;
             resume(*channel);
             channel = session.channel(id);
             if (channel && session.last_proposal != proposal) {
-                // The reply to an earlier method must not end the wait for the proposal.
+                // The reply to an earlier method must not count as that of a later one.
                 if (channel->remote) channel->remote->asked = nullptr;
                 return;
             }
@@ -276,6 +277,8 @@ void Sessions::run_deferred(ChannelState& channel) {
 }
 
 void Sessions::resume(ChannelState& channel) {
+    // A close has run past an earlier wait, whose end must not release the later commands.
+    if (channel.awaits_proposal) return;
     channel.waiting = false;
     channel.parked = ParkReason::none;
     run_deferred(channel);

@@ -19,6 +19,8 @@ namespace lvt::broker {
 inline constexpr const char* kPublishesInDoubt = "published messages may not have been stored";
 inline constexpr const char* kAcksInDoubt = "acknowledged messages may be delivered again";
 inline constexpr const char* kNotDeleted = "a queue was not deleted";
+inline constexpr const char* kNotPurged = "a queue may not have been purged";
+inline constexpr const char* kRemovalInDoubt = "a purge or deletion may have run too late";
 
 bool is_conditional_deletion(const LaneCommand& command);
 /// Returns true for a deletion, purge or unbind, and for a new consumer, whose end would delete an
@@ -55,6 +57,8 @@ struct ParkedClose {
     Milliseconds searched_at = since;
     /// That search has found that the close must not wait any longer.
     bool is_late = false;
+    /// A search has found at this time that the client awaits no close-ok.
+    std::optional<Milliseconds> exited_at{};
 };
 
 class Sessions {

@@ -239,7 +239,8 @@ void ClusterChanges::finish(Proposal& proposal, AdminReply outcome) {
 void ClusterChanges::resume_client(Proposal::Client& client, const AdminReply& outcome) {
     ChannelState* const channel = sessions_.find_channel(client.channel);
     if (!channel || channel->session->closing) return;
-    channel->waiting = false;
+    channel->waiting = channel->awaits_proposal = false;
+    channel->advanced_at = core_.now.monotonic;
     if (client.after) client.after(*channel, outcome);
     if (ChannelState* const still = sessions_.find_channel(client.channel))
         sessions_.run_deferred(*still);
@@ -304,6 +305,7 @@ void ClusterChanges::propose_for(
 void ClusterChanges::propose_for(
     ChannelState& channel, const ChangeDefinitions& request, Proposal::Client client) {
     sessions_.pause(channel);
+    channel.awaits_proposal = true;
     client.channel = key_of(channel);
     channel.session->last_proposal = propose(request, std::move(client));
 }

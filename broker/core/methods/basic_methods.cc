@@ -83,7 +83,7 @@ Done check_not_stopped(const CoreContext& core, const Queue& queue) {
 
 Done BasicMethods::run(ChannelState& channel, const amqp::ChannelFlow& method) {
     if (!method.active && sessions_.is_forwarded(*channel.session))
-        return stop_auto_acks(channel), Done();
+        return stop_deliveries(channel), Done();
     if (!method.active) return AmqpError{ReplyCode::not_implemented, "active=false"};
     sessions_.reply(channel, amqp::ChannelFlowOk{true});
     return {};
@@ -447,10 +447,10 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
     return {};
 }
 
-void BasicMethods::stop_auto_acks(ChannelState& channel) {
+void BasicMethods::stop_deliveries(ChannelState& channel) {
     for (const auto& consumer : channel.consumers)
-        if (consumer && consumer->no_ack) consumer->channel_credit = &no_credit_;
-    if (channel.remote) remote_.stop_auto_acks(channel);
+        if (consumer) consumer->session_credit = &no_credit_;
+    if (channel.remote) remote_.stop_deliveries(channel);
 }
 
 void BasicMethods::resume_gets(Queue& queue) {

@@ -68,9 +68,9 @@ public:
     void queue_lost_consumer(Queue& queue);
     /// Retries each basic.get that waits for the queue.
     void resume_gets(Queue& queue);
-    /// Stops the deliveries that need no acknowledgement, at all nodes. A client discards what
-    /// arrives after its channel.close, and such a delivery is not requeued.
-    void stop_auto_acks(ChannelState& channel);
+    /// Stops the channel's deliveries at all nodes. A client discards what arrives after its close,
+    /// so such a message would be lost, or be kept from other consumers until the close ends.
+    void stop_deliveries(ChannelState& channel);
 
 private:
     Done consume_table(ChannelState& channel, Consume& command);

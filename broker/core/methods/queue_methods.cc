@@ -385,7 +385,7 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueuePurge& method) {
     Queue& queue = *(*found)->here;
     LVT_TRY(check_purgeable(queue));
     if (must_delay_purge(queue, core_.now.monotonic))
-        return wait_or_skip(sessions_, channel, queue, method, "a queue may not have been purged");
+        return wait_or_skip(sessions_, channel, queue, method, kNotPurged);
     const auto count = static_cast<std::uint32_t>(dispatcher_.purge(queue));
     if (queue.persistent) channel.last_ticket = core_.commits.ticket();
     if (method.no_wait) return {};

@@ -112,7 +112,7 @@ void SessionMethods::perform(LaneIndex lane, CloseChannel& command) {
         core_.effects(lane).push_back(ChannelClosed{command.session, command.channel});
         return;
     }
-    if (sessions_.deferred(*channel, command)) return basic_.stop_auto_acks(*channel);
+    if (sessions_.deferred(*channel, command)) return basic_.stop_deliveries(*channel);
     // A link that closes this channel gives its messages back, and they count as never delivered.
     if (channel->session->mechanism == kDirectMechanism && channel->id.value() == kLinkChannel)
         for (SlotProgress& slot : command.progress) slot.encoded = 0;

@@ -18,9 +18,9 @@ constexpr Milliseconds kDeletionRetry{50};
 /// A close waits this long for a deletion, purge or commit. That covers an election and the wait
 /// for consumers.
 constexpr Milliseconds kMethodTimeout{5000};
-/// A node that hangs is given up within twenty seconds. A close awaits its reply in any case, so a
-/// shorter wait would only drop or reorder the commands behind that reply.
-constexpr Milliseconds kReplyTimeout{25'000};
+/// A close waits this long for each step if it would otherwise drop or reorder commands. A node
+/// that hangs is given up within twenty seconds, and the close awaits that node in any case.
+constexpr Milliseconds kStepTimeout{25'000};
 /// The commit of a client that has exited gets only this long, because the connection still holds
 /// its exclusive queues and deliveries when the program is started again.
 constexpr Milliseconds kExitTimeout{250};
@@ -83,13 +83,11 @@ bool has_uncommitted_acks(const ChannelState& channel) {
 Milliseconds deadline_of(
     const Topology& topology, const Peers& peers, const ParkedClose& close,
     const SessionState& session) {
-    if (!session.stats->awaits_close_ok) return close.since + kExitTimeout;
+    if (close.exited_at) return *close.exited_at + kExitTimeout;
     Milliseconds deadline = close.since + kMethodTimeout;
     for (const auto& [id, channel] : session.channels) {
-        const bool awaits_reply = channel->parked == ParkReason::none;
-        const Milliseconds extended = std::max(close.since, channel->advanced_at) +
-                                      (awaits_reply ? kReplyTimeout : kMethodTimeout);
-        if (extended <= deadline) continue;
+        const Milliseconds extended = std::max(close.since, channel->advanced_at) + kStepTimeout;
+        if (extended <= deadline || channel->parked == ParkReason::alarm) continue;
         if (has_reset_at_risk(topology, peers, *channel) || has_uncommitted_acks(*channel) ||
             has_guarded_removal(*channel))
             deadline = extended;
@@ -104,6 +102,16 @@ Milliseconds search_interval(const SessionState& session, std::int64_t closes) {
     std::int64_t commands = 0;
     for (const auto& [id, channel] : session.channels) commands += std::ssize(channel->deferred);
     return std::min(Milliseconds{closes * commands / kSearchedPerMillisecond}, kSearchIntervalMax);
+}
+
+/// A client that has exited reads no replies, so its commit does not wait for earlier methods.
+void skip_replies(Sessions& sessions, const ChannelKey& key) {
+    while (ChannelState* const channel = sessions.find_channel(key)) {
+        if (!channel->remote || !channel->remote->asked || channel->deferred.empty()) return;
+        channel->remote->asked = nullptr;
+        channel->remote->when_gone.reset();
+        sessions.resume(*channel);
+    }
 }
 
 }  // namespace
@@ -179,16 +187,23 @@ void LeaderWait::resume_closes() {
         ++closes;
         return false;
     });
-    sessions_.resume_closes(ParkReason::queue, [this, closes](ParkedClose& close) {
+    std::vector<ChannelKey> of_exited;
+    sessions_.resume_closes(ParkReason::queue, [&](ParkedClose& close) {
         const SessionState* const session = sessions_.find(close.lane, close.command.session);
         if (!session || core_.stopping) return true;
         const Milliseconds now = core_.now.monotonic;
         if (now < close.searched_at + search_interval(*session, closes)) return false;
         close.searched_at = now;
         if (!has_pending_method(*session)) return true;
+        if (!session->stats->awaits_close_ok) {
+            if (!close.exited_at) close.exited_at = now;
+            for (const auto& [id, channel] : session->channels)
+                of_exited.push_back(key_of(*channel));
+        }
         close.is_late = deadline_of(core_.topology, peers_, close, *session) <= now;
         return false;
     });
+    for (const ChannelKey& key : of_exited) skip_replies(sessions_, key);
     sessions_.at_once(
         [this] { sessions_.resume_closes(ParkReason::queue, &ParkedClose::is_late); });
 }
@@ -201,7 +216,7 @@ bool LeaderWait::wait_with_close(SessionState& session, CloseSession& command) {
     for (const auto& [id, channel] : session.channels) {
         if (channel->remote && session.stats->awaits_close_ok &&
             has_reset_at_risk(core_.topology, peers_, *channel))
-            sessions_.deny_close(key_of(*channel), "a purge or deletion may have run too late");
+            sessions_.deny_close(key_of(*channel), kRemovalInDoubt);
     }
     const auto publishes = [](const auto& one) {
         return one.second->server_awaited_until &&

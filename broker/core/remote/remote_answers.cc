@@ -377,12 +377,16 @@ void RemoteAnswers::lose_place(RemoteNode& peer, const ChannelKey& key) {
 void RemoteAnswers::fail_asked(ChannelState& channel) {
     RemoteChannel& remote = *channel.remote;
     if (is_awaited_only_by_close(channel)) {
+        const bool is_lost = !remote.asked->up;
+        // A node that hangs may still run the deletion when it continues.
+        if (is_lost && remote.awaits<amqp::QueueDelete>())
+            sessions_.deny_close(key_of(channel), kRemovalInDoubt);
         // A script may guard its removals with a condition, or with an exclusive consumer.
         if (remote.is_guard || remote.awaits<amqp::BasicConsume>()) {
-            if (remote.asked->up)
-                std::erase_if(channel.deferred, may_remove_messages);
-            else
+            if (is_lost)
                 sessions_.drop_removals(channel);
+            else
+                std::erase_if(channel.deferred, may_remove_messages);
         }
         return answer_asked(channel, nullptr);
     }

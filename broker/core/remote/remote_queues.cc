@@ -130,7 +130,13 @@ Done RemoteQueues::forward_method(
     bool is_guard = false;
     if constexpr (std::is_same_v<M, amqp::QueueDelete>)
         is_guard = method.if_empty || method.if_unused;
-    if (!place && silent && skip_if_lost(channel, queue, is_guard)) return {};
+    if (!place && silent && skip_if_lost(channel, queue, is_guard)) {
+        if constexpr (std::is_same_v<M, amqp::QueuePurge>)
+            sessions_.deny_close(key_of(channel), kNotPurged);
+        else if constexpr (std::is_same_v<M, amqp::QueueDelete>)
+            sessions_.deny_close(key_of(channel), kNotDeleted);
+        return {};
+    }
     if (!place) return leader_wait_.wait(channel, queue, std::move(again));
     await_answer<M>(channel, *place->peer, queue.uid, silent);
     channel.remote->is_guard = is_guard;
@@ -248,10 +254,12 @@ bool RemoteQueues::cancel(ChannelState& channel, Cancel& command) {
     return true;
 }
 
-void RemoteQueues::cancel_auto_acks(SessionState& session) {
+void RemoteQueues::stop_consumers(SessionState& session) {
     for (const auto& [id, channel] : session.channels) {
         RemoteChannel* const remote = channel->remote.get();
-        for (ConsumerSlot slot = 0; remote && slot < remote->consumers.size(); ++slot) {
+        if (!remote) continue;
+        stop_deliveries(*channel);
+        for (ConsumerSlot slot = 0; slot < remote->consumers.size(); ++slot) {
             RemoteConsumer& consumer = remote->consumers[slot];
             if (!consumer.no_ack || !consumer.cancel()) continue;
             if (const RemoteChannel::Place* const place = remote->place(consumer.peer))
@@ -262,13 +270,11 @@ void RemoteQueues::cancel_auto_acks(SessionState& session) {
     }
 }
 
-void RemoteQueues::stop_auto_acks(ChannelState& channel) {
+void RemoteQueues::stop_deliveries(ChannelState& channel) {
     // A node of version 0.4.0 would fail the channel.
     if (!core_.topology.supports(FeatureLevel::v0_5)) return;
     for (const RemoteChannel::Place& place : channel.remote->places) {
-        const auto is_there = [&](const RemoteConsumer& one) {
-            return one.no_ack && one.peer == place.peer;
-        };
+        const auto is_there = [&](const RemoteConsumer& one) { return one.peer == place.peer; };
         if (std::ranges::any_of(channel.remote->consumers, is_there))
             send_method(place, amqp::ChannelFlow{false});
     }

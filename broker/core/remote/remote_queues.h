@@ -34,10 +34,10 @@ public:
     Done remove(ChannelState& channel, const QueueEntry& queue, const amqp::QueueDelete& method);
     Done get(ChannelState& channel, const QueueEntry& queue, const amqp::BasicGet& method);
     Done consume(ChannelState& channel, const QueueEntry& queue, const Consume& command);
-    /// Cancels the consumers at other nodes whose deliveries need no acknowledgement.
-    static void cancel_auto_acks(SessionState& session);
-    /// Stops their deliveries for good. Unlike a cancel, that deletes no auto-delete queue.
-    void stop_auto_acks(ChannelState& channel);
+    /// Stops the consumers at other nodes, and cancels those that need no acknowledgement.
+    void stop_consumers(SessionState& session);
+    /// Stops the deliveries from other nodes for good. Unlike a cancel, that deletes no queue.
+    void stop_deliveries(ChannelState& channel);
     /// See LeaderWait::return_to_origin().
     bool return_to_origin(const ChannelState& channel);
     bool can_repeat_declaration(const SessionState& session) const;
@@ -74,7 +74,7 @@ private:
     template <class M>
     void await_answer(
         ChannelState& channel, RemoteNode& peer, storage::QueueUid queue, bool silent);
-    /// Returns true if a method with no-wait counts as sent, because its queue's node was lost only
+    /// Returns true if a method with no-wait is skipped, because its queue's node was lost only
     /// while the connection's close waited. An error would drop the commands for other nodes.
     bool skip_if_lost(ChannelState& channel, const QueueEntry& queue, bool is_guard);
     /// Runs the method in the session stub at the queue's node. `silent` suppresses the reply.

@@ -146,8 +146,35 @@ TEST_P(QueueResetTest, ACloseFailsIfANodeNeitherRepliesNorIsLost) {
 TEST_P(QueueResetTest, AWaitingCloseSkipsAllMethodsForANodeThatIsLost) {
     reset_behind({purge_of("local"), purge_of("local"), purge_of("local"), purge_of("results")});
     lose_silent_node();
-    client.expect<amqp::ConnectionCloseOk>();
+    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
     EXPECT_EQ(rest("results"), std::vector<Bytes>{"done"});
+}
+
+TEST_P(QueueResetTest, ACloseFailsIfALostNodeMayStillRunItsDeletion) {
+    reset_behind({amqp::QueueDelete{.queue = "local", .no_wait = true}, purge_of("results")});
+    lose_silent_node();
+    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
+    EXPECT_EQ(rest("results"), std::vector<Bytes>{"done"});
+}
+
+TEST_P(QueueResetTest, AnAlarmThatBeginsWhileACloseWaitsDropsNoPublish) {
+    reset_behind({purge_of("local"), purge_of("results")});
+    nodes.node(1).core().on_alarm({.disk = true}, nodes.node(1).clock().now());
+    nodes.unstall_all();
+    expect_result();
+    client.expect<amqp::ConnectionCloseOk>();
+}
+
+TEST_P(QueueResetTest, AnAlarmThatHasBegunBeforeAWaitingCloseBlocksItsPublishes) {
+    nodes.node(1).core().on_alarm({.disk = true}, nodes.node(1).clock().now());
+    nodes.stall(2, 1);
+    for (int purge = 0; purge < 2; ++purge) client.send(1, purge_of("results"));
+    client.publish(1, "", "results", "done");
+    client.send(0, amqp::ConnectionClose{});
+    pass(100);
+    nodes.unstall_all();
+    pass(1000);
+    EXPECT_TRUE(rest("results").empty());
 }
 
 TEST_P(QueueResetTest, ACloseFailsIfItDropsPurgesBehindAGuardThatWasSentToALostNode) {

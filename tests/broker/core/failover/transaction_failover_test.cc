@@ -158,6 +158,52 @@ TEST_P(CommitBeforeClose, AClientThatHasExitedHoldsItsJobsOnlyBrieflyWhileItsCom
     EXPECT_EQ(nodes.node(0).queue("q").messages_ready, 3U);
 }
 
+TEST_P(CommitBeforeClose, ACloseWaitsWhileTheNodeOfTheResultHangs) {
+    nodes.stall(2, 1);
+    finish_jobs(1);
+    client.send(0, amqp::ConnectionClose{});
+    pass(8000);
+    nodes.unstall_all();
+    expect_depths(2, 1);
+    client.expect<amqp::TxCommitOk>();
+    client.expect<amqp::ConnectionCloseOk>();
+}
+
+TEST_P(CommitBeforeClose, TheCommitOfAClientThatGivesUpItsCloseAwaitsNoEarlierMethod) {
+    SimClient& other = nodes.client(1);
+    other.declare_queue(1, "jobs");
+    publish_numbers(other, "jobs", 0, 1);
+    pass(300);
+    ASSERT_TRUE(client.get(1, "jobs", false));
+    nodes.stall(0, 1);
+    nodes.delay_groups(Milliseconds{20});
+    client.send(1, amqp::QueueDeclare{.queue = "q", .passive = true, .no_wait = true});
+    client.publish(1, "", "results", "done");
+    client.ack(1, 1);
+    client.send(1, amqp::TxCommit{});
+    client.send(0, amqp::ConnectionClose{});
+    pass(1500);
+    client.drop();
+    pass(500);
+    nodes.unstall_all();
+    expect_depths(3, 1);
+    EXPECT_TRUE(rest("jobs").empty());
+}
+
+TEST_P(CommitBeforeClose, TheReplyToACommitDoesNotEndTheWaitForALaterDeclaration) {
+    nodes.hold_metadata(1, true);
+    client.publish(1, "", "results", "done");
+    client.send(1, amqp::TxCommit{});
+    client.send(1, amqp::QueueDeclare{.queue = "new", .durable = true, .no_wait = true});
+    client.publish(1, "", "new", "seed");
+    client.send(1, amqp::TxCommit{});
+    client.send(0, amqp::ConnectionClose{});
+    pass(100);
+    nodes.hold_metadata(1, false);
+    pass(2000);
+    EXPECT_EQ(rest("new"), std::vector<Bytes>{"seed"});
+}
+
 TEST_P(CommitBeforeClose, ACloseFailsInsteadOfWaitingForAGetWithoutAck) {
     ASSERT_TRUE(client.get(1, "q", false));
     nodes.delay_groups(Milliseconds{20});

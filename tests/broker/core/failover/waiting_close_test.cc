@@ -44,6 +44,20 @@ TEST_P(WaitingCloseTest, AWaitingCloseStopsAutomaticAcksAtAnotherNode) {
     EXPECT_EQ(rest(), numbers(3, 2));
 }
 
+TEST_P(WaitingCloseTest, AWaitingCloseKeepsNoNewMessageFromOtherConsumers) {
+    nodes.node(0).begin(ChangeDefinitions{{RaiseFeatureLevel{kFeatureLevel}}, {}});
+    client.consume(1, "q");
+    pass(100);
+    ASSERT_EQ(deliveries(client).size(), 3U);
+    nodes.hold_metadata(1, true);
+    client.send(1, amqp::QueueDeclare{.queue = "other", .no_wait = true});
+    client.send(0, amqp::ConnectionClose{});
+    pass(100);
+    publish_numbers(home, "q", 3, 2);
+    pass(100);
+    EXPECT_EQ(nodes.node(0).queue("q").messages_ready, 2U);
+}
+
 TEST_P(WaitingCloseTest, APurgeBeforeACloseWaitsForANewLeadersClaims) {
     SimClient& holder = nodes.client(2);
     holder.consume(1, "q");
