@@ -20,13 +20,6 @@ void drop_table_writes(ChannelState& channel) {
     }
 }
 
-/// The acks and commits behind a dropped publish would remove a job whose result is lost.
-void drop_settles(ChannelState& channel) {
-    std::erase_if(channel.deferred, [](const LaneCommand& command) {
-        return method_as<amqp::TxCommit>(command) || std::holds_alternative<Settle>(command);
-    });
-}
-
 /// A later command may need the result of a method, or rely on the condition of a deletion.
 bool may_have_dependents(const LaneCommand& command) {
     return is_conditional_deletion(command) ||
@@ -82,6 +75,12 @@ bool may_remove_messages(const LaneCommand& command) {
 
 bool awaits_only_close(const SessionState& session) {
     return session.leaving_since && session.stats->awaits_close_ok && !session.closing;
+}
+
+void drop_settles(ChannelState& channel) {
+    std::erase_if(channel.deferred, [](const LaneCommand& command) {
+        return method_as<amqp::TxCommit>(command) || std::holds_alternative<Settle>(command);
+    });
 }
 
 Sessions::Sessions(CoreContext& core, std::size_t lanes, SessionListener& listener)

@@ -29,6 +29,8 @@ bool may_remove_messages(const LaneCommand& command);
 /// Returns true if the client awaits only close-ok. It would miss the error of a method with
 /// no-wait, so the publishes and acks behind that method must still run.
 bool awaits_only_close(const SessionState& session);
+/// Drops the deferred acks and commits, which would remove a job whose result may be lost.
+void drop_settles(ChannelState& channel);
 
 class SessionListener {
 public:

@@ -104,12 +104,15 @@ Milliseconds search_interval(const SessionState& session, std::int64_t closes) {
     return std::min(Milliseconds{closes * commands / kSearchedPerMillisecond}, kSearchIntervalMax);
 }
 
-/// A client that has exited reads no replies, so its commit does not wait for earlier methods.
+/// A client that has exited reads no replies, so its commit does not wait for earlier methods. A
+/// deletion or purge is the exception, because it could take what the commit publishes.
 void skip_replies(Sessions& sessions, const ChannelKey& key) {
     while (ChannelState* const channel = sessions.find_channel(key)) {
-        if (!channel->remote || !channel->remote->asked || channel->deferred.empty()) return;
-        channel->remote->asked = nullptr;
-        channel->remote->when_gone.reset();
+        RemoteChannel* const remote = channel->remote.get();
+        if (!remote || !remote->asked || channel->deferred.empty()) return;
+        if (remote->awaits<amqp::QueueDelete>() || remote->awaits<amqp::QueuePurge>()) return;
+        remote->asked = nullptr;
+        remote->when_gone.reset();
         sessions.resume(*channel);
     }
 }
@@ -214,9 +217,9 @@ bool LeaderWait::wait_with_close(SessionState& session, CloseSession& command) {
         return true;
     }
     for (const auto& [id, channel] : session.channels) {
-        if (channel->remote && session.stats->awaits_close_ok &&
-            has_reset_at_risk(core_.topology, peers_, *channel))
-            sessions_.deny_close(key_of(*channel), kRemovalInDoubt);
+        if (!channel->remote || !has_reset_at_risk(core_.topology, peers_, *channel)) continue;
+        if (session.stats->awaits_close_ok) sessions_.deny_close(key_of(*channel), kRemovalInDoubt);
+        if (has_uncommitted_acks(*channel)) drop_settles(*channel);
     }
     const auto publishes = [](const auto& one) {
         return one.second->server_awaited_until &&

@@ -117,6 +117,16 @@ protected:
             client.send(1, amqp::TxCommit{});
         }
     }
+    /// Replaces "results" with a new queue, commits the first job, and exits.
+    void finish_job_in_new_queue_and_exit() {
+        client.send(1, amqp::QueueDelete{.queue = "results", .no_wait = true});
+        client.send(1, amqp::QueueDeclare{.queue = "results", .durable = true, .no_wait = true});
+        client.publish(1, "", "results", "done");
+        client.ack(1, 1);
+        client.send(1, amqp::TxCommit{});
+        nodes.run();
+        client.drop();
+    }
     void expect_depths(std::size_t jobs, std::size_t results) {
         nodes.delay_groups(Milliseconds{0});
         pass(1000);
@@ -188,6 +198,29 @@ TEST_P(CommitBeforeClose, TheCommitOfAClientThatGivesUpItsCloseAwaitsNoEarlierMe
     nodes.unstall_all();
     expect_depths(3, 1);
     EXPECT_TRUE(rest("jobs").empty());
+}
+
+TEST_P(CommitBeforeClose, TheCommitOfAClientThatHasExitedWaitsForItsDeletion) {
+    ASSERT_TRUE(client.get(1, "q", false));
+    nodes.stall(1, 2);
+    finish_job_in_new_queue_and_exit();
+    pass(60);
+    nodes.unstall_all();
+    expect_depths(2, 1);
+}
+
+TEST_P(CommitBeforeClose, AJobStaysIfItsCommitCannotWaitForTheDeletionOfItsResultQueue) {
+    SimClient& other = nodes.client(2);
+    other.declare_queue(1, "jobs");
+    publish_numbers(other, "jobs", 0, 1);
+    pass(300);
+    ASSERT_TRUE(client.get(1, "jobs", false));
+    nodes.stall(1, 2);
+    finish_job_in_new_queue_and_exit();
+    pass(400);
+    nodes.unstall_all();
+    pass(1000);
+    EXPECT_EQ(rest("jobs"), numbers(0, 1));
 }
 
 TEST_P(CommitBeforeClose, TheReplyToACommitDoesNotEndTheWaitForALaterDeclaration) {
