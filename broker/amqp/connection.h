@@ -63,6 +63,7 @@ private:
     void flush() override;
     void on_disconnect() override;
     bool accepts_input() const override { return state_ != State::ended && !holding(); }
+    bool discards_input() const override { return is_lingering() || is_closing_by_client(); }
     bool has_ended() const override { return state_ == State::ended && session_.output.empty(); }
     void on_deadline() override;
     std::optional<Milliseconds> next_tick() const override;

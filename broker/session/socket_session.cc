@@ -114,7 +114,7 @@ void SocketSession::consume_output(std::size_t size, Time now) {
 
 bool SocketSession::wants_read() {
     if (socket_.unread_answers > socket_.unread_answers_max) return false;
-    if (is_lingering()) return true;
+    if (discards_input()) return true;
     // Links have a budget of their own, and must finish a body to free its memory.
     return accepts_input() && !socket_.core.is_throttled() &&
            (socket_.peer.owner || socket_.bodies.may_read());

@@ -86,6 +86,9 @@ protected:
     virtual void on_disconnect() = 0;
     /// Returns false while the protocol has a reason of its own to read nothing.
     virtual bool accepts_input() const = 0;
+    /// Returns true if no input is kept any more. The socket is then read despite a throttle, so
+    /// that the client's exit is noticed.
+    virtual bool discards_input() const { return is_lingering(); }
     /// Returns true if the protocol has nothing more to do.
     virtual bool has_ended() const = 0;
 

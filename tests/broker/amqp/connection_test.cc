@@ -278,6 +278,14 @@ TEST_F(ConnectionTest, ThrottleStopsReadingOnly) {
     EXPECT_TRUE(connection->wants_read());
 }
 
+TEST_F(ConnectionTest, AThrottleDoesNotHideTheExitOfAClientThatAwaitsCloseOk) {
+    open_channel(1);
+    receive(0, amqp::ConnectionClose{200, "", 0, 0});
+    expect_command<CloseSession>();
+    give(Throttle{kId, true});
+    EXPECT_TRUE(connection->wants_read());
+}
+
 TEST_F(ConnectionTest, ClientThatDoesNotReadItsAnswersIsNotRead) {
     open_channel(1);
     const Bytes body(1024 * 1024, 'b');
