@@ -313,6 +313,8 @@ struct RemoteChannel {
         RemoteNode* peer = nullptr;
         Shadow* shadow = nullptr;
         ChannelId channel;
+        /// The node has been told to stop the channel's consumers.
+        bool is_stopped = false;
     };
     std::vector<Place> places;
     /// By slot.

@@ -273,10 +273,11 @@ void RemoteQueues::stop_consumers(SessionState& session) {
 void RemoteQueues::stop_deliveries(ChannelState& channel) {
     // A node of version 0.4.0 would fail the channel.
     if (!core_.topology.supports(FeatureLevel::v0_5)) return;
-    for (const RemoteChannel::Place& place : channel.remote->places) {
+    for (RemoteChannel::Place& place : channel.remote->places) {
         const auto is_there = [&](const RemoteConsumer& one) { return one.peer == place.peer; };
-        if (std::ranges::any_of(channel.remote->consumers, is_there))
-            send_method(place, amqp::ChannelFlow{false});
+        if (place.is_stopped || std::ranges::none_of(channel.remote->consumers, is_there)) continue;
+        place.is_stopped = true;
+        send_method(place, amqp::ChannelFlow{false});
     }
 }
 
