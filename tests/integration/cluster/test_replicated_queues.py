@@ -145,8 +145,13 @@ class ReplicatedTest(OperateCase):
         home.await_ready()
         cluster.await_members(3)
         time.sleep(1)
-        leaders = self.rows(other, "rebalance", "all")["value"]
-        self.assertEqual(1, sum(dict(row)[REPLICATED] for row in leaders))
+
+        def count_led():
+            leaders = self.rows(other, "rebalance", "all")["value"]
+            return sum(dict(row)[REPLICATED] for row in leaders)
+
+        # The table leaves out a queue that is between two leaders.
+        await_true(lambda: count_led() == 1, other.log)
         third.broker.kill()
         self.assertEqual(
             numbers(150, 300), self.take(self.connect(home).channel(), 150)
