@@ -104,12 +104,6 @@ Milliseconds search_interval(const SessionState& session, std::int64_t closes) {
     return std::min(Milliseconds{closes * commands / kSearchedPerMillisecond}, kSearchIntervalMax);
 }
 
-/// Returns true if the client has awaited close-ok for a while, and has then exited. Its removals
-/// would run so late that they could take the messages of the next program.
-bool has_given_up(const ParkedClose& close, const SessionState& session) {
-    return !session.stats->awaits_close_ok && close.since + kExitTimeout < close.searched_at;
-}
-
 /// A client that has exited reads no replies, so its commit does not wait for earlier methods. A
 /// deletion or purge is the exception, because it could take what the commit publishes.
 void skip_replies(Sessions& sessions, const ChannelKey& key) {
@@ -202,9 +196,6 @@ void LeaderWait::resume_closes() {
         if (!session || core_.stopping) return true;
         const Milliseconds now = core_.now.monotonic;
         if (now < close.searched_at + search_interval(*session, closes)) return false;
-        if (has_given_up(close, *session)) {
-            for (const auto& [id, channel] : session->channels) sessions_.drop_removals(*channel);
-        }
         close.searched_at = now;
         if (!has_pending_method(*session)) return true;
         if (!session->stats->awaits_close_ok) {

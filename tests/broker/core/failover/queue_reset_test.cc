@@ -157,18 +157,9 @@ TEST_P(QueueResetTest, ACloseFailsIfALostNodeMayStillRunItsDeletion) {
     EXPECT_EQ(rest("results"), std::vector<Bytes>{"done"});
 }
 
-TEST_P(QueueResetTest, AClientThatGivesUpItsCloseLeavesNoPurgeBehind) {
-    reset_behind({purge_of("local"), purge_of("results")});
+TEST_P(QueueResetTest, ThePurgesOfAClientThatGivesUpItsCloseStillRun) {
+    reset_behind({purge_of("local"), purge_of("local"), purge_of("results")});
     pass(500);
-    client.drop();
-    pass(100);
-    nodes.unstall_all();
-    pass(1000);
-    EXPECT_EQ(rest("results").size(), 4U);
-}
-
-TEST_P(QueueResetTest, ThePurgesOfAClientThatExitsRightAfterItsCloseStillRun) {
-    reset_behind({purge_of("local"), purge_of("results")});
     client.drop();
     pass(100);
     nodes.unstall_all();
