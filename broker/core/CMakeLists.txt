@@ -128,6 +128,7 @@ leveret_library(leveret_core CORE_HEADERS
         api/shard_place.cc
         api/stats_curve.cc
         api/stats_history.cc
+        context/change_pipeline.cc
         context/client_limits.cc
         context/copy_budget.cc
         context/deprecation.cc

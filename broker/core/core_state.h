@@ -229,6 +229,9 @@ private:
         flow_control_.set(session, ThrottleReason::turn, waits);
     }
     void on_client_gone(SessionState& session) override { remote_.stop_consumers(session); }
+    bool wait_for_pipeline(ChannelState& channel) override {
+        return changes_.wait_for_pipeline(channel);
+    }
     // PeerListener
     Result<void> take(RemoteNode& peer, PeerItem& item) override;
     void on_batch_handled(RemoteNode& peer) override { forwarded_publishes_.answer(peer); }

@@ -5,6 +5,7 @@
 #include "broker/core/api/message_stats.h"
 #include "broker/core/api/turn.h"
 #include "broker/core/commit/commit_builder.h"
+#include "broker/core/context/change_pipeline.h"
 #include "broker/core/context/freed_ids.h"
 #include "broker/core/peer/remote_peers.h"
 #include "broker/core/queue/consumer.h"
@@ -133,6 +134,8 @@ struct ChannelState {
     bool waiting = false;
     /// The channel waits for a change of definitions. Only its result or a close ends that wait.
     bool awaits_proposal = false;
+    /// It exists in a cluster once the connection's close has arrived behind deferred commands.
+    std::unique_ptr<ChangePipeline> pipeline;
     /// What the command at the front of `deferred` waits for (see Sessions::park).
     ParkReason parked = ParkReason::none;
     /// Sessions::drop_guarded has searched `deferred`, to which a closing client adds nothing.
@@ -201,6 +204,8 @@ struct SessionState : Principal {
     std::vector<storage::QueueUid> exclusive_queues;
     /// In a cluster: the number of the last change that it has asked for.
     std::uint64_t last_proposal = 0;
+    /// This is the number of its last change in a ChangePipeline, until the close awaits that.
+    std::uint64_t last_pipelined = 0;
 
     /// Where it has shadows; null: nowhere so far.
     std::unique_ptr<RemoteSession> remote;

@@ -40,18 +40,6 @@ void drop_dependents(ChannelState& channel, bool is_stopping) {
     });
 }
 
-/// Denies the close if the channel's deferred commands are dropped, because a client that has sent
-/// connection.close does not learn of the error.
-void deny_close_for_deferred(Sessions& sessions, const ChannelState& channel) {
-    if (!channel.session->stats->awaits_close_ok) return;
-    for (const LaneCommand& command : channel.deferred) {
-        if (std::holds_alternative<Publish>(command))
-            sessions.deny_close(key_of(channel), kPublishesInDoubt);
-        else if (std::holds_alternative<Settle>(command))
-            sessions.deny_close(key_of(channel), kAcksInDoubt);
-    }
-}
-
 void note_dropped_will(SessionState& session, const LaneCommand& dropped) {
     const auto* const publish = std::get_if<Publish>(&dropped);
     if (publish && publish->was_permitted) session.close_denial = SessionClosed::kWillDropped;
@@ -81,6 +69,16 @@ void drop_settles(ChannelState& channel) {
     std::erase_if(channel.deferred, [](const LaneCommand& command) {
         return method_as<amqp::TxCommit>(command) || std::holds_alternative<Settle>(command);
     });
+}
+
+void deny_close_for_deferred(Sessions& sessions, const ChannelState& channel) {
+    if (!channel.session->stats->awaits_close_ok) return;
+    for (const LaneCommand& command : channel.deferred) {
+        if (std::holds_alternative<Publish>(command))
+            sessions.deny_close(key_of(channel), kPublishesInDoubt);
+        else if (std::holds_alternative<Settle>(command))
+            sessions.deny_close(key_of(channel), kAcksInDoubt);
+    }
 }
 
 Sessions::Sessions(CoreContext& core, std::size_t lanes, SessionListener& listener)
@@ -146,7 +144,7 @@ void Sessions::finish_channel(const ChannelKey& key) {
 }
 
 /// Runs the commands that precede a close, even if the channel is waiting for a reply. It stops
-/// after one that makes a proposal, on which the others may depend.
+/// at a proposal that the channel has to await, because the other commands may depend on it.
 void Sessions::drain_deferred(SessionState& session, ChannelId id) {
     at_once([&] {
         bool has_dropped_publish = false;
@@ -269,6 +267,7 @@ void Sessions::run_deferred(ChannelState& channel) {
     for (;;) {
         ChannelState* const still = find_channel(key);
         if (!still || still->waiting || still->deferred.empty()) break;
+        if (still->pipeline && listener_.wait_for_pipeline(*still)) break;
         LaneCommand command = std::move(still->deferred.front());
         still->deferred.pop_front();
         listener_.perform(key.lane, command);

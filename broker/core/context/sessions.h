@@ -32,6 +32,12 @@ bool awaits_only_close(const SessionState& session);
 /// Drops the deferred acks and commits, which would remove a job whose result may be lost.
 void drop_settles(ChannelState& channel);
 
+class Sessions;
+
+/// Denies the close if the channel's deferred commands are dropped, because a client that has sent
+/// connection.close does not learn of the error.
+void deny_close_for_deferred(Sessions& sessions, const ChannelState& channel);
+
 class SessionListener {
 public:
     /// Executes the command now.
@@ -43,6 +49,8 @@ public:
     virtual void on_yield(SessionState& session, bool waits) = 0;
     /// The client has left, but its close has to wait.
     virtual void on_client_gone(SessionState& session) = 0;
+    /// Returns true, and pauses the channel, if its next command depends on its ChangePipeline.
+    virtual bool wait_for_pipeline(ChannelState& channel) = 0;
 
 protected:
     ~SessionListener() = default;

@@ -18,6 +18,8 @@ namespace {
 
 /// This limits the wait for a node that hangs or is cut off. A healthy one needs about 1 ms.
 constexpr Milliseconds kOthersTimeout{1000};
+/// Pipelines await their changes while the node has this many proposals, so that none is overdue.
+constexpr std::size_t kPipelinedProposalsMax = 256;
 
 /// Returns true if another node may lead the queue by now, which this node believes it leads.
 bool may_be_replaced(const CoreContext& core, const QueueEntry& queue) {
@@ -40,6 +42,15 @@ void remember_deletions(CoreContext& core, const ChangeDefinitions& request) {
         if (core.deleted_with_contents.size() > kRememberedDeletions)
             core.deleted_with_contents.pop_front();
     }
+}
+
+ChangePipeline::Rules pipeline_rules(const CoreContext& core, const SessionState& session) {
+    const ResourceLimits& limits = core.options.rules.limits;
+    const amqp::Table& vhost_limits = core.topology.definitions(session.vhost->name()).limits;
+    return {
+        .awaits_conditions = session.stats->awaits_close_ok,
+        .counts_declarations =
+            limits.queues || limits.exchanges || find_limit(vhost_limits, "max-queues")};
 }
 
 }  // namespace
@@ -82,6 +93,29 @@ bool ClusterChanges::wait_with_close(SessionState& session, CloseSession& comman
     if (is_answered(session.last_proposal)) return false;
     sessions_.park_close(session, std::move(command), ParkReason::proposal);
     return true;
+}
+
+void ClusterChanges::open_pipelines(SessionState& session) const {
+    if (!core_.clustered() || session.protocol != kAmqpProtocol) return;
+    for (const auto& [id, channel] : session.channels) {
+        if (!channel->pipeline && !channel->deferred.empty())
+            channel->pipeline = std::make_unique<ChangePipeline>();
+    }
+}
+
+bool ClusterChanges::wait_for_pipeline(ChannelState& channel) {
+    const SessionState& session = *channel.session;
+    if (session.closing || !session.vhost ||
+        channel.pipeline->admit(channel.deferred.front(), pipeline_rules(core_, session)))
+        return false;
+    await_earlier_changes(channel, {});
+    return true;
+}
+
+bool ClusterChanges::wait_for_pipelines(SessionState& session, CloseSession& command) {
+    session.last_proposal =
+        std::max(session.last_proposal, std::exchange(session.last_pipelined, 0));
+    return wait_with_close(session, command);
 }
 
 void ClusterChanges::run_closes() {
@@ -239,8 +273,14 @@ void ClusterChanges::finish(Proposal& proposal, AdminReply outcome) {
 void ClusterChanges::resume_client(Proposal::Client& client, const AdminReply& outcome) {
     ChannelState* const channel = sessions_.find_channel(client.channel);
     if (!channel || channel->session->closing) return;
-    channel->waiting = channel->awaits_proposal = false;
     channel->advanced_at = core_.now.monotonic;
+    if (client.is_pipelined) {
+        channel->last_ticket = std::max(channel->last_ticket, core_.topology_ticket);
+        // Only a race with another client fails the change. A later publish may need it.
+        if (outcome.outcome != AdminOutcome::done) deny_close_for_deferred(sessions_, *channel);
+        return;
+    }
+    channel->waiting = channel->awaits_proposal = false;
     if (client.after) client.after(*channel, outcome);
     if (ChannelState* const still = sessions_.find_channel(client.channel))
         sessions_.run_deferred(*still);
@@ -304,10 +344,26 @@ void ClusterChanges::propose_for(
 
 void ClusterChanges::propose_for(
     ChannelState& channel, const ChangeDefinitions& request, Proposal::Client client) {
+    client.channel = key_of(channel);
+    if (channel.pipeline) {
+        // Without a majority, each proposal would apply after the outage, to the later messages.
+        if (peers_.reaches_majority() && proposals_.pending().size() < kPipelinedProposalsMax &&
+            channel.pipeline->add_admitted()) {
+            client.is_pipelined = true;
+            channel.session->last_pipelined = propose(request, std::move(client));
+            return;
+        }
+        channel.pipeline->clear();
+    }
     sessions_.pause(channel);
     channel.awaits_proposal = true;
-    client.channel = key_of(channel);
     channel.session->last_proposal = propose(request, std::move(client));
+}
+
+/// A node's proposals apply in order, so an empty one ends after all earlier ones.
+void ClusterChanges::await_earlier_changes(ChannelState& channel, Proposal::Client client) {
+    if (channel.pipeline) channel.pipeline->clear();
+    propose_for(channel, ChangeDefinitions{}, std::move(client));
 }
 
 bool ClusterChanges::can_judge(const QueueEntry& entry) const {

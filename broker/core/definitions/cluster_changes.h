@@ -32,10 +32,13 @@ public:
     std::uint64_t propose(const ChangeDefinitions& request, Proposal::Action action) {
         return proposals_.propose(request, std::move(action));
     }
-    /// Proposes the command, and pauses the channel until it is applied.
+    /// Proposes the command, and pauses the channel until it is applied, unless the channel's
+    /// ChangePipeline takes it.
     void propose_for(ChannelState& channel, MetadataCommand command, Proposal::Client client);
     void propose_for(
         ChannelState& channel, const ChangeDefinitions& request, Proposal::Client client);
+    /// Pauses the channel until all that this node has proposed so far is applied.
+    void await_earlier_changes(ChannelState& channel, Proposal::Client client);
     /// Makes the change that the method M needs: at once on a single node, and through the metadata
     /// group in a cluster. Then `answer(ChannelState&)` replies to the client. An error from it
     /// fails the channel.
@@ -58,6 +61,12 @@ public:
     void await_proposals(SessionState& session);
     /// Returns true, and parks the close, while the connection has unanswered proposals.
     bool wait_with_close(SessionState& session, CloseSession& command);
+    /// Gives a ChangePipeline to each channel of a closing connection that has deferred commands.
+    void open_pipelines(SessionState& session) const;
+    /// Returns true, and pauses the channel, if its next command depends on its pipeline.
+    bool wait_for_pipeline(ChannelState& channel);
+    /// Does the same as wait_with_close, but includes the proposals in pipelines.
+    bool wait_for_pipelines(SessionState& session, CloseSession& command);
 
     void on_committed(const std::vector<ClusterEntry>& entries);
     /// Replaces this node's definitions with a snapshot from a node that is far ahead.

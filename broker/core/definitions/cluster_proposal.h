@@ -26,6 +26,8 @@ struct Proposal {
         std::function<void(ChannelState&, const AdminReply& outcome)> after;
         /// What it asked for is done, whatever becomes of the change.
         bool done = false;
+        /// The channel has gone on without the result (see ChangePipeline), so `after` is not run.
+        bool is_pipelined = false;
     };
     struct AnswerAdmin {
         AdminId id;

@@ -275,8 +275,7 @@ void QueueMethods::declare_after_deletion(ChannelState& channel, const amqp::Que
         if (!remote_.return_to_origin(waiting))
             waiting.deferred.push_front(perform_again(waiting, method));
     };
-    // A node's proposals apply in order, so this empty one ends after the deletion.
-    changes_.propose_for(channel, ChangeDefinitions{}, std::move(client));
+    changes_.await_earlier_changes(channel, std::move(client));
 }
 
 Done QueueMethods::change_expiry(
@@ -337,6 +336,8 @@ Done QueueMethods::make(ChannelState& channel, const amqp::QueueDeclare& method)
     Done fits = core_.pinned.check_definitions(added_size(core_.topology, put));
     if (fits.has_error()) return fits;
     put.home = placement_for(core_, put);
+    // A ChangePipeline skips the answer.
+    channel.last_queue = name;
     return changes_.make<amqp::QueueDeclare>(
         channel, std::move(put), [this, method](ChannelState& c) { return answer(c, method); });
 }

@@ -139,6 +139,7 @@ void SessionMethods::perform(LaneIndex lane, CloseSession& command) {
     const auto yield = [&](CloseSession rest) {
         sessions_.park_close(*session, std::move(rest), ParkReason::turn);
     };
+    changes_.open_pipelines(*session);
     if (session->waits_for_turn) return yield(std::move(command));
     if (changes_.wait_with_close(*session, command) ||
         leader_wait_.wait_with_close(*session, command))
@@ -149,7 +150,7 @@ void SessionMethods::perform(LaneIndex lane, CloseSession& command) {
     ids.reserve(session->channels.size());
     for (const auto& [id, channel] : session->channels) ids.push_back(id);
     for (const ChannelId id : ids) sessions_.drain_deferred(*session, id);
-    if (changes_.wait_with_close(*session, command)) return;
+    if (changes_.wait_for_pipelines(*session, command)) return;
     for (const auto& [id, channel] : session->channels) {
         if (!requeue_.return_most(*channel, command.progress)) return yield(std::move(command));
     }

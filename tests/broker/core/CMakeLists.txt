@@ -54,6 +54,7 @@ leveret_test(core_cluster_test
         remote/remote_queue_test.cc
         failover/full_queue_failover_test.cc
         failover/late_deletion_test.cc
+        failover/pipelined_close_test.cc
         failover/queue_reset_test.cc
         failover/waiting_deletion_test.cc
         failover/lost_leadership_test.cc

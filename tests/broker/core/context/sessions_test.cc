@@ -20,6 +20,7 @@ protected:
     }
     void on_channel_ended(ChannelState&) override { ++ended; }
     void on_client_gone(SessionState&) override {}
+    bool wait_for_pipeline(ChannelState&) override { return false; }
     void on_yield(SessionState&, bool waits) override { yielded = waits; }
     Settle command(DeliveryIndex index) const {
         return {session.id, channel.id, 0, Outcome::ack, index, 1};

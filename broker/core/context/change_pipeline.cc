@@ -1,0 +1,70 @@
+#include "broker/core/context/change_pipeline.h"
+
+#include "broker/core/topology/topology_errors.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace lvt::broker {
+namespace {
+
+template <class M>
+const M* without_reply(const LaneCommand& command) {
+    const M* const method = method_as<M>(command);
+    return method && method->no_wait ? method : nullptr;
+}
+
+}  // namespace
+
+/// Returns nothing for a command that may depend on any change, such as a publish.
+std::optional<ChangePipeline::Method> ChangePipeline::describe(
+    const LaneCommand& command, Rules rules) {
+    // A removal can take an auto-delete exchange with it, and makes room for new definitions.
+    constexpr unsigned kRemoves = kDeletesQueue | kRemovesRoute;
+    // A script may remove the routes to a queue so that the queue stays empty.
+    if (const auto* const m = without_reply<amqp::QueuePurge>(command))
+        return Method{kNoEffect, kRemovesRoute, {m->queue}};
+    if (const auto* const m = without_reply<amqp::QueueDelete>(command)) {
+        if (!m->if_empty && !m->if_unused)
+            return Method{kDeletesQueue, kNoEffect, {m->queue}, true};
+        if (rules.awaits_conditions) return std::nullopt;
+        return Method{kDeletesQueue, kAdds | kRemovesRoute, {m->queue}, true};
+    }
+    // A script may use an exclusive queue as a lock.
+    if (const auto* const m = without_reply<amqp::QueueDeclare>(command); m && !m->exclusive)
+        return Method{rules.counts_declarations ? kNoEffect : kAdds, kRemoves, {m->queue}, true};
+    if (const auto* const m = without_reply<amqp::ExchangeDeclare>(command))
+        return Method{rules.counts_declarations ? kNoEffect : kAdds, kRemoves, {m->exchange}, true};
+    if (const auto* const m = without_reply<amqp::QueueBind>(command))
+        return Method{kAdds, kRemoves, {m->queue, m->exchange}};
+    if (const auto* const m = without_reply<amqp::ExchangeBind>(command))
+        return Method{kAdds, kRemoves, {m->destination, m->source}};
+    if (const auto* const m = without_reply<amqp::ExchangeUnbind>(command))
+        return Method{kRemovesRoute, kAdds, {m->destination, m->source}};
+    if (const auto* const m = without_reply<amqp::ExchangeDelete>(command); m && !m->if_unused)
+        return Method{kRemovesRoute, kAdds, {m->exchange}, true};
+    return std::nullopt;
+}
+
+bool ChangePipeline::admit(const LaneCommand& command, Rules rules) {
+    admitted_ = describe(command, rules);
+    if (admitted_) {
+        for (Bytes& name : admitted_->names) name = without_line_ends(name);
+        // The empty name stands for a new queue, or for the one that was declared last.
+        if (std::ranges::any_of(admitted_->names, &Bytes::empty)) admitted_.reset();
+    }
+    if (!admitted_) return pending_effects_ == kNoEffect;
+    const auto is_pending = [this](const Bytes& name) { return pending_names_.contains(name); };
+    return (admitted_->depends_on & pending_effects_) == 0 &&
+           std::ranges::none_of(admitted_->names, is_pending);
+}
+
+bool ChangePipeline::add_admitted() {
+    std::optional<Method> method = std::exchange(admitted_, std::nullopt);
+    if (!method || method->effect == kNoEffect) return false;
+    pending_effects_ |= method->effect;
+    if (method->changes_name) pending_names_.insert(std::move(method->names.front()));
+    return true;
+}
+
+}  // namespace lvt::broker

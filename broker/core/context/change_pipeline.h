@@ -1,0 +1,55 @@
+// ChangePipeline: decides which commands of a closing channel may run before the cluster has applied
+// the channel's earlier changes of definitions. One change takes several round trips, so a script
+// that awaited each would outlast its client, and its purge would take the next program's messages.
+#pragma once
+
+#include "broker/core/api/command.h"
+
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <vector>
+
+namespace lvt::broker {
+
+class ChangePipeline {
+public:
+    /// These say which methods need their result before the next command runs.
+    struct Rules {
+        /// The client can still learn that a conditional deletion has failed.
+        bool awaits_conditions = false;
+        /// A limit counts the queues or exchanges, and would miss those that are only proposed.
+        bool counts_declarations = false;
+    };
+
+    /// Returns true if the command, which is to run next, cannot depend on a pending change.
+    bool admit(const LaneCommand& command, Rules rules);
+    /// Adds the change that the admitted command proposes. Returns false if it must be awaited.
+    bool add_admitted();
+    /// Forgets the pending changes, because the channel awaits a later one.
+    void clear() { *this = {}; }
+
+private:
+    enum Effect : std::uint8_t {
+        kNoEffect = 0,
+        kAdds = 1,
+        kDeletesQueue = 2,
+        kRemovesRoute = 4,
+    };
+    struct Method {
+        Effect effect = kNoEffect;
+        /// The method depends on every pending change with one of these effects.
+        unsigned depends_on = kNoEffect;
+        /// These are the names of its queues and exchanges.
+        std::vector<Bytes> names;
+        /// The method creates or deletes the object with its only name.
+        bool changes_name = false;
+    };
+    static std::optional<Method> describe(const LaneCommand& command, Rules rules);
+
+    std::optional<Method> admitted_;
+    unsigned pending_effects_ = kNoEffect;
+    std::set<Bytes> pending_names_;
+};
+
+}  // namespace lvt::broker

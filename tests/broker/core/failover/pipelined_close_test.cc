@@ -1,0 +1,267 @@
+// Tests that a close in a cluster overlaps independent changes of definitions, and no others.
+#include "tests/broker/core/failover/failover_fixture.h"
+#include "tests/storage/seeds.h"
+
+#include <random>
+
+namespace lvt::broker {
+namespace {
+
+amqp::QueueDeclare declaration_of(Bytes queue) {
+    return {.queue = std::move(queue), .durable = true, .no_wait = true};
+}
+
+/// Node 1 leads "jobs", which has one message, and the empty queues "0" to "19".
+class PipelinedCloseTest : public FailoverTest {
+protected:
+    PipelinedCloseTest() {
+        for (const Bytes& name : names) client.declare_queue(1, name);
+        client.declare_queue(1, "jobs");
+        client.publish(1, "", "jobs", "old");
+        pass(300);
+    }
+    /// Defers the next commands behind a forwarded purge, and keeps node 1 from applying changes.
+    void begin_script() {
+        nodes.stall(0, 1);
+        nodes.hold_metadata(1, true);
+        client.send(1, amqp::QueuePurge{.queue = "q", .no_wait = true});
+    }
+    void purge_and_close() {
+        client.send(1, amqp::QueuePurge{.queue = "jobs", .no_wait = true});
+        client.send(0, amqp::ConnectionClose{});
+        pass(100);
+    }
+    void end_script() {
+        nodes.unstall_all();
+        nodes.hold_metadata(1, false);
+        pass(1000);
+    }
+    void delete_all(bool if_empty) {
+        for (const Bytes& name : names)
+            client.send(1, amqp::QueueDelete{.queue = name, .if_empty = if_empty, .no_wait = true});
+    }
+    bool is_purged() { return entry(1, "jobs").here->order.ready() == 0; }
+    bool exists(ByteView queue) {
+        return nodes.node(2).core().topology().find_vhost("/")->find_queue(queue) != nullptr;
+    }
+
+    const std::vector<Bytes> names = numbers(0, 20);
+};
+
+INSTANTIATE_TEST_SUITE_P(Modes, PipelinedCloseTest, remote_modes(), name_of_mode);
+
+TEST_P(PipelinedCloseTest, APurgeDoesNotWaitForTheDeletionsOfOtherQueuesButTheCloseDoes) {
+    begin_script();
+    delete_all(false);
+    purge_and_close();
+    nodes.unstall_all();
+    pass(100);
+    EXPECT_TRUE(is_purged());
+    EXPECT_TRUE(client.take_all().empty());
+    end_script();
+    client.expect<amqp::ConnectionCloseOk>();
+    EXPECT_FALSE(exists(names.back()));
+}
+
+TEST_P(PipelinedCloseTest, APurgeDoesNotWaitForNewDefinitions) {
+    begin_script();
+    for (const Bytes& name : names) {
+        client.send(1, declaration_of("new" + name));
+        client.send(1, amqp::QueueBind{.queue = name, .exchange = "amq.fanout", .no_wait = true});
+    }
+    purge_and_close();
+    nodes.unstall_all();
+    pass(100);
+    EXPECT_TRUE(is_purged());
+    end_script();
+    client.expect<amqp::ConnectionCloseOk>();
+    EXPECT_TRUE(exists("new" + names.back()));
+}
+
+TEST_P(PipelinedCloseTest, AClientThatGivesUpItsCloseDoesNotPurgeTheJobsOfTheNextProgram) {
+    begin_script();
+    delete_all(true);
+    purge_and_close();
+    client.drop();
+    pass(100);
+    nodes.client(1).publish(1, "", "jobs", "new");
+    pass(100);
+    end_script();
+    EXPECT_EQ(rest("jobs"), std::vector<Bytes>{"new"});
+    EXPECT_FALSE(exists(names.back()));
+}
+
+TEST_P(PipelinedCloseTest, AScriptThatIsLongerThanThePipelineEnds) {
+    begin_script();
+    for (const Bytes& key : numbers(0, 600)) {
+        client.send(
+            1,
+            amqp::QueueBind{
+                .queue = "jobs", .exchange = "amq.direct", .routing_key = key, .no_wait = true});
+    }
+    client.publish(1, "amq.direct", "599", "new");
+    client.send(0, amqp::ConnectionClose{});
+    pass(100);
+    end_script();
+    client.expect<amqp::ConnectionCloseOk>();
+    EXPECT_EQ(rest("jobs"), (std::vector<Bytes>{"old", "new"}));
+}
+
+TEST_P(PipelinedCloseTest, DeclarationsKeepTheLimitOfQueues) {
+    nodes.node(1).begin(
+        ChangeDefinitions{{PutLimits{false, "/", amqp::Table().add_long("max-queues", 23)}}, {}});
+    pass(100);
+    begin_script();
+    for (const char* const name : {"fits", "exceeds"}) client.send(1, declaration_of(name));
+    purge_and_close();
+    end_script();
+    EXPECT_TRUE(exists("fits"));
+    EXPECT_FALSE(exists("exceeds"));
+}
+
+TEST_P(PipelinedCloseTest, TheCloseFailsIfAPublishMayHaveNeededABindingThatFailed) {
+    begin_script();
+    client.send(1, amqp::QueueBind{.queue = "0", .exchange = "amq.fanout", .no_wait = true});
+    client.publish(1, "amq.fanout", "", "new");
+    client.send(0, amqp::ConnectionClose{});
+    nodes.client(1).send(1, amqp::QueueDelete{.queue = "0"});
+    pass(100);
+    nodes.unstall_all();
+    pass(100);
+    end_script();
+    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
+}
+
+TEST_P(PipelinedCloseTest, AChangeThatIsOverdueFailsItsChannel) {
+    begin_script();
+    delete_all(false);
+    purge_and_close();
+    nodes.unstall_all();
+    pass(6000);
+    EXPECT_EQ(client.expect<amqp::ChannelClose>().reply_code, 406);
+}
+
+TEST_P(PipelinedCloseTest, WithoutAMajorityOnlyTheFirstDeletionIsProposed) {
+    nodes.node(1).core().note_voters({cluster::NodeId(2), cluster::NodeId(8), cluster::NodeId(9)});
+    begin_script();
+    delete_all(false);
+    purge_and_close();
+    pass(6000);
+    end_script();
+    EXPECT_FALSE(exists(names[0]));
+    EXPECT_TRUE(exists(names[1]));
+}
+
+/// Runs a random script with no-wait on the queues of the client's own node.
+class RandomScript {
+public:
+    enum class End : std::uint8_t { stays, closes, exits };
+
+    RandomScript(SimClusterOptions options, std::uint64_t seed)
+        : nodes_(std::move(options)), random_(seed) {}
+
+    /// Returns the definitions and messages that the script leaves.
+    Bytes run(End end) {
+        nodes_.client(0).declare_queue(1, "elsewhere");
+        for (const Bytes& name : queues_) client_.send(1, declaration_of(name));
+        for (const Bytes& name : exchanges_) declare_exchange(name);
+        for (int step = 0; step < 4; ++step) bind();
+        for (int step = 0; step < 4; ++step) publish();
+        nodes_.advance(Milliseconds{300});
+        nodes_.stall(0, 1);
+        client_.send(1, amqp::QueuePurge{.queue = "elsewhere", .no_wait = true});
+        for (int step = 0; step < 8; ++step) send_any();
+        if (end == End::closes) client_.send(0, amqp::ConnectionClose{});
+        nodes_.run();
+        if (end == End::exits) client_.drop();
+        nodes_.advance(Milliseconds{100});
+        nodes_.unstall_all();
+        nodes_.advance(Milliseconds{300});
+        return describe();
+    }
+
+private:
+    bool chance(unsigned one_in) { return random_() % one_in == 0; }
+    const Bytes& queue() { return queues_[random_() % queues_.size()]; }
+    const Bytes& exchange() { return exchanges_[random_() % exchanges_.size()]; }
+    void declare_exchange(const Bytes& name) {
+        amqp::ExchangeDeclare method{.exchange = name, .type = "fanout", .no_wait = true};
+        method.auto_delete = name == exchanges_.front();
+        client_.send(1, method);
+    }
+    void bind() {
+        client_.send(1, amqp::QueueBind{.queue = queue(), .exchange = exchange(), .no_wait = true});
+    }
+    void publish() { client_.publish(1, exchange(), "", std::to_string(++published_)); }
+    template <class M>
+    void link_exchanges() {
+        client_.send(1, M{.destination = exchanges_[1], .source = exchanges_[0], .no_wait = true});
+    }
+    void send_any() {
+        switch (random_() % 10) {
+            case 0:
+                return client_.send(1, declaration_of(queue()));
+            case 1:
+                return declare_exchange(exchange());
+            case 2:
+                return bind();
+            case 3:
+                return link_exchanges<amqp::ExchangeBind>();
+            case 4:
+                return link_exchanges<amqp::ExchangeUnbind>();
+            case 5:
+                return client_.send(
+                    1, amqp::QueuePurge{.queue = chance(4) ? Bytes() : queue(), .no_wait = true});
+            case 6:
+                return client_.send(
+                    1,
+                    amqp::ExchangeDelete{
+                        .exchange = exchange(), .if_unused = chance(4), .no_wait = true});
+            case 7:
+                return publish();
+            default:
+                return client_.send(
+                    1, amqp::QueueDelete{.queue = queue(), .if_empty = chance(4), .no_wait = true});
+        }
+    }
+    Bytes describe() {
+        Bytes out;
+        const VirtualHost& vhost = *nodes_.node(1).core().topology().find_vhost("/");
+        SimClient& reader = nodes_.client(1);
+        for (const Bytes& name : queues_) {
+            if (!vhost.find_queue(name)) continue;
+            out += "\nqueue " + name + ":";
+            while (const auto message = reader.get(1, name)) out += " " + message->body;
+        }
+        for (const Bytes& name : exchanges_) {
+            const Exchange* const exchange = vhost.find_exchange(name);
+            if (!exchange) continue;
+            out += "\nexchange " + name + ":";
+            for (const auto& [key, target] : exchange->bindings()) out += " " + key.destination;
+        }
+        return out;
+    }
+
+    const std::vector<Bytes> queues_{"a", "b", "c"};
+    const std::vector<Bytes> exchanges_{"x", "y"};
+    SimCluster nodes_;
+    SimClient& client_ = nodes_.client(1);
+    std::mt19937_64 random_;
+    int published_ = 0;
+};
+
+TEST(PipelinedClose, LeavesWhatTheScriptWouldLeaveIfItsClientStayed) {
+    SimClusterOptions options;
+    options.nodes = 3;
+    options.shards = options.exact_timers = true;
+    options.core.replicate = Replicate::durable;
+    for (const std::uint64_t seed : storage::seeds(300)) {
+        SCOPED_TRACE("LEVERET_SEED=" + std::to_string(seed));
+        const Bytes expected = RandomScript(options, seed).run(RandomScript::End::stays);
+        ASSERT_EQ(RandomScript(options, seed).run(RandomScript::End::closes), expected);
+        ASSERT_EQ(RandomScript(options, seed).run(RandomScript::End::exits), expected);
+    }
+}
+
+}  // namespace
+}  // namespace lvt::broker
