@@ -25,8 +25,8 @@ std::optional<ChangePipeline::Method> ChangePipeline::describe(
     if (const auto* const m = without_reply<amqp::QueuePurge>(command))
         return Method{kNoEffect, kRemovesRoute, {m->queue}};
     if (const auto* const m = without_reply<amqp::QueueDelete>(command)) {
-        if (!m->if_empty && !m->if_unused)
-            return Method{kDeletesQueue, kNoEffect, {m->queue}, true};
+        // Another node may propose the deletion, which could then overtake a new binding.
+        if (!m->if_empty && !m->if_unused) return Method{kDeletesQueue, kAdds, {m->queue}, true};
         if (rules.awaits_conditions) return std::nullopt;
         return Method{kDeletesQueue, kAdds | kRemovesRoute, {m->queue}, true};
     }

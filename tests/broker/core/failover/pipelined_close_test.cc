@@ -132,6 +132,23 @@ TEST_P(PipelinedCloseTest, TheCloseFailsIfAPublishMayHaveNeededABindingThatFaile
     EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
 }
 
+TEST_P(PipelinedCloseTest, ADeletionAtAnotherNodeDoesNotOvertakeABinding) {
+    home.call<amqp::ExchangeDeclareOk>(
+        1, amqp::ExchangeDeclare{.exchange = "x", .type = "fanout", .auto_delete = true});
+    bind(home, "q", "x");
+    begin_script();
+    client.send(1, amqp::QueueBind{.queue = "0", .exchange = "x", .no_wait = true});
+    client.send(1, amqp::QueueDelete{.queue = "q", .no_wait = true});
+    client.publish(1, "x", "", "new");
+    client.send(0, amqp::ConnectionClose{});
+    pass(100);
+    nodes.unstall_all();
+    pass(100);
+    end_script();
+    client.expect<amqp::ConnectionCloseOk>();
+    EXPECT_EQ(rest("0"), std::vector<Bytes>{"new"});
+}
+
 TEST_P(PipelinedCloseTest, AChangeThatIsOverdueFailsItsChannel) {
     begin_script();
     delete_all(false);
