@@ -19,42 +19,47 @@ const M* without_reply(const LaneCommand& command) {
 /// Returns nothing for a command that may depend on any change, such as a publish.
 std::optional<ChangePipeline::Method> ChangePipeline::describe(
     const LaneCommand& command, Rules rules) {
+    const auto queue = [](ByteView name) { return Name{Kind::queue, without_line_ends(name)}; };
+    const auto exchange = [](ByteView name) {
+        return Name{Kind::exchange, without_line_ends(name)};
+    };
+    // A proposal that has no effect in this table is awaited.
+    const Effect declares = rules.counts_declarations ? kNoEffect : kAdds;
     // A removal can take an auto-delete exchange with it, and makes room for new definitions.
     constexpr unsigned kRemoves = kDeletesQueue | kRemovesRoute;
     // A script may remove the routes to a queue so that the queue stays empty.
     if (const auto* const m = without_reply<amqp::QueuePurge>(command))
-        return Method{kNoEffect, kRemovesRoute, {m->queue}};
+        return Method{kNoEffect, kRemovesRoute, {queue(m->queue)}};
     if (const auto* const m = without_reply<amqp::QueueDelete>(command)) {
         // Another node may propose the deletion, which could then overtake a new binding.
-        if (!m->if_empty && !m->if_unused) return Method{kDeletesQueue, kAdds, {m->queue}, true};
+        if (!m->if_empty && !m->if_unused)
+            return Method{kDeletesQueue, kAdds, {queue(m->queue)}, true};
         if (rules.awaits_conditions) return std::nullopt;
-        return Method{kDeletesQueue, kAdds | kRemovesRoute, {m->queue}, true};
+        return Method{kDeletesQueue, kAdds | kRemovesRoute, {queue(m->queue)}, true};
     }
     // A script may use an exclusive queue as a lock.
     if (const auto* const m = without_reply<amqp::QueueDeclare>(command); m && !m->exclusive)
-        return Method{rules.counts_declarations ? kNoEffect : kAdds, kRemoves, {m->queue}, true};
+        return Method{declares, kRemoves, {queue(m->queue)}, true};
     if (const auto* const m = without_reply<amqp::ExchangeDeclare>(command))
-        return Method{rules.counts_declarations ? kNoEffect : kAdds, kRemoves, {m->exchange}, true};
+        return Method{declares, kRemoves, {exchange(m->exchange)}, true};
     if (const auto* const m = without_reply<amqp::QueueBind>(command))
-        return Method{kAdds, kRemoves, {m->queue, m->exchange}};
+        return Method{kAdds, kRemoves, {queue(m->queue), exchange(m->exchange)}};
     if (const auto* const m = without_reply<amqp::ExchangeBind>(command))
-        return Method{kAdds, kRemoves, {m->destination, m->source}};
+        return Method{kAdds, kRemoves, {exchange(m->destination), exchange(m->source)}};
     if (const auto* const m = without_reply<amqp::ExchangeUnbind>(command))
-        return Method{kRemovesRoute, kAdds, {m->destination, m->source}};
+        return Method{kRemovesRoute, kAdds, {exchange(m->destination), exchange(m->source)}};
     if (const auto* const m = without_reply<amqp::ExchangeDelete>(command); m && !m->if_unused)
-        return Method{kRemovesRoute, kAdds, {m->exchange}, true};
+        return Method{kRemovesRoute, kAdds, {exchange(m->exchange)}, true};
     return std::nullopt;
 }
 
 bool ChangePipeline::admit(const LaneCommand& command, Rules rules) {
     admitted_ = describe(command, rules);
-    if (admitted_) {
-        for (Bytes& name : admitted_->names) name = without_line_ends(name);
-        // The empty name stands for a new queue, or for the one that was declared last.
-        if (std::ranges::any_of(admitted_->names, &Bytes::empty)) admitted_.reset();
-    }
+    // The empty name stands for a new queue, or for the one that was declared last.
+    if (admitted_ && std::ranges::any_of(admitted_->names, &Bytes::empty, &Name::second))
+        admitted_.reset();
     if (!admitted_) return pending_effects_ == kNoEffect;
-    const auto is_pending = [this](const Bytes& name) { return pending_names_.contains(name); };
+    const auto is_pending = [this](const Name& name) { return pending_names_.contains(name); };
     return (admitted_->depends_on & pending_effects_) == 0 &&
            std::ranges::none_of(admitted_->names, is_pending);
 }

@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <optional>
 #include <set>
+#include <utility>
 #include <vector>
 
 namespace lvt::broker {
@@ -36,12 +37,14 @@ private:
         kDeletesQueue = 2,
         kRemovesRoute = 4,
     };
+    enum class Kind : std::uint8_t { queue, exchange };
+    using Name = std::pair<Kind, Bytes>;
     struct Method {
         Effect effect = kNoEffect;
         /// The method depends on every pending change with one of these effects.
         unsigned depends_on = kNoEffect;
         /// These are the names of its queues and exchanges.
-        std::vector<Bytes> names;
+        std::vector<Name> names;
         /// The method creates or deletes the object with its only name.
         bool changes_name = false;
     };
@@ -49,7 +52,7 @@ private:
 
     std::optional<Method> admitted_;
     unsigned pending_effects_ = kNoEffect;
-    std::set<Bytes> pending_names_;
+    std::set<Name> pending_names_;
 };
 
 }  // namespace lvt::broker

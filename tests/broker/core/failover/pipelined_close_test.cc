@@ -66,6 +66,8 @@ TEST_P(PipelinedCloseTest, APurgeDoesNotWaitForTheDeletionsOfOtherQueuesButTheCl
 TEST_P(PipelinedCloseTest, APurgeDoesNotWaitForNewDefinitions) {
     begin_script();
     for (const Bytes& name : names) {
+        client.send(
+            1, amqp::ExchangeDeclare{.exchange = "new" + name, .type = "direct", .no_wait = true});
         client.send(1, declaration_of("new" + name));
         client.send(1, amqp::QueueBind{.queue = name, .exchange = "amq.fanout", .no_wait = true});
     }
@@ -260,7 +262,7 @@ private:
     }
 
     const std::vector<Bytes> queues_{"a", "b", "c"};
-    const std::vector<Bytes> exchanges_{"x", "y"};
+    const std::vector<Bytes> exchanges_{"a", "x"};
     SimCluster nodes_;
     SimClient& client_ = nodes_.client(1);
     std::mt19937_64 random_;
