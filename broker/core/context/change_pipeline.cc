@@ -1,6 +1,7 @@
 #include "broker/core/context/change_pipeline.h"
 
 #include "broker/core/topology/topology_errors.h"
+#include "broker/core/topology/virtual_host.h"
 
 #include <algorithm>
 #include <utility>
@@ -18,7 +19,7 @@ const M* without_reply(const LaneCommand& command) {
 
 /// Returns nothing for a command that may depend on any change, such as a publish.
 std::optional<ChangePipeline::Method> ChangePipeline::describe(
-    const LaneCommand& command, Rules rules) {
+    const LaneCommand& command, const VirtualHost& vhost, Rules rules) {
     const auto queue = [](ByteView name) { return Name{Kind::queue, without_line_ends(name)}; };
     const auto exchange = [](ByteView name) {
         return Name{Kind::exchange, without_line_ends(name)};
@@ -31,11 +32,15 @@ std::optional<ChangePipeline::Method> ChangePipeline::describe(
     if (const auto* const m = without_reply<amqp::QueuePurge>(command))
         return Method{kNoEffect, kRemovesRoute, {queue(m->queue)}};
     if (const auto* const m = without_reply<amqp::QueueDelete>(command)) {
+        const Name name = queue(m->queue);
+        // Dead letters are a route to other queues.
+        const QueueEntry* const entry = vhost.find_queue(name.second);
+        const Effect effect =
+            entry && entry->settings.dead_letter_exchange ? kRemovesRoute : kDeletesQueue;
         // Another node may propose the deletion, which could then overtake a new binding.
-        if (!m->if_empty && !m->if_unused)
-            return Method{kDeletesQueue, kAdds, {queue(m->queue)}, true};
+        if (!m->if_empty && !m->if_unused) return Method{effect, kAdds, {name}, true};
         if (rules.awaits_conditions) return std::nullopt;
-        return Method{kDeletesQueue, kAdds | kRemovesRoute, {queue(m->queue)}, true};
+        return Method{effect, kAdds | kRemovesRoute, {name}, true};
     }
     // A script may use an exclusive queue as a lock.
     if (const auto* const m = without_reply<amqp::QueueDeclare>(command); m && !m->exclusive)
@@ -53,8 +58,8 @@ std::optional<ChangePipeline::Method> ChangePipeline::describe(
     return std::nullopt;
 }
 
-bool ChangePipeline::admit(const LaneCommand& command, Rules rules) {
-    admitted_ = describe(command, rules);
+bool ChangePipeline::admit(const LaneCommand& command, const VirtualHost& vhost, Rules rules) {
+    admitted_ = describe(command, vhost, rules);
     // The empty name stands for a new queue, or for the one that was declared last.
     if (admitted_ && std::ranges::any_of(admitted_->names, &Bytes::empty, &Name::second))
         admitted_.reset();

@@ -13,6 +13,8 @@
 
 namespace lvt::broker {
 
+class VirtualHost;
+
 class ChangePipeline {
 public:
     /// These say which methods need their result before the next command runs.
@@ -24,7 +26,7 @@ public:
     };
 
     /// Returns true if the command, which is to run next, cannot depend on a pending change.
-    bool admit(const LaneCommand& command, Rules rules);
+    bool admit(const LaneCommand& command, const VirtualHost& vhost, Rules rules);
     /// Adds the change that the admitted command proposes. Returns false if it must be awaited.
     bool add_admitted();
     /// Forgets the pending changes, because the channel awaits a later one.
@@ -48,7 +50,8 @@ private:
         /// The method creates or deletes the object with its only name.
         bool changes_name = false;
     };
-    static std::optional<Method> describe(const LaneCommand& command, Rules rules);
+    static std::optional<Method> describe(
+        const LaneCommand& command, const VirtualHost& vhost, Rules rules);
 
     std::optional<Method> admitted_;
     unsigned pending_effects_ = kNoEffect;

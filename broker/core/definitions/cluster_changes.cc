@@ -105,9 +105,9 @@ void ClusterChanges::open_pipelines(SessionState& session) const {
 
 bool ClusterChanges::wait_for_pipeline(ChannelState& channel) {
     const SessionState& session = *channel.session;
-    if (session.closing || !session.vhost ||
-        channel.pipeline->admit(channel.deferred.front(), pipeline_rules(core_, session)))
-        return false;
+    if (session.closing || !session.vhost) return false;
+    const ChangePipeline::Rules rules = pipeline_rules(core_, session);
+    if (channel.pipeline->admit(channel.deferred.front(), *session.vhost, rules)) return false;
     await_earlier_changes(channel, {});
     return true;
 }

@@ -151,6 +151,23 @@ TEST_P(PipelinedCloseTest, ADeletionAtAnotherNodeDoesNotOvertakeABinding) {
     EXPECT_EQ(rest("0"), std::vector<Bytes>{"new"});
 }
 
+TEST_P(PipelinedCloseTest, APurgeWaitsForTheDeletionOfAQueueWithDeadLetters) {
+    amqp::Table arguments;
+    arguments.add_string("x-dead-letter-exchange", "");
+    arguments.add_string("x-dead-letter-routing-key", "jobs");
+    arguments.add_long("x-message-ttl", 500);
+    declare(client, "retry", arguments);
+    client.publish(1, "", "retry", "stale");
+    begin_script();
+    client.send(1, amqp::QueueDelete{.queue = "retry", .no_wait = true});
+    purge_and_close();
+    nodes.unstall_all();
+    pass(1000);
+    end_script();
+    client.expect<amqp::ConnectionCloseOk>();
+    EXPECT_TRUE(rest("jobs").empty());
+}
+
 TEST_P(PipelinedCloseTest, AChangeThatIsOverdueFailsItsChannel) {
     begin_script();
     delete_all(false);
