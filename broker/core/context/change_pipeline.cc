@@ -24,10 +24,10 @@ std::optional<ChangePipeline::Method> ChangePipeline::describe(
     const auto exchange = [](ByteView name) {
         return Name{Kind::exchange, without_line_ends(name)};
     };
-    // A proposal that has no effect in this table is awaited.
-    const Effect declares = rules.counts_declarations ? kNoEffect : kAdds;
+    // The channel awaits a proposal that is described as having no effect.
+    const Effects declares = rules.counts_declarations ? kNoEffect : kAdds;
     // A removal can take an auto-delete exchange with it, and makes room for new definitions.
-    constexpr unsigned kRemoves = kDeletesQueue | kRemovesRoute;
+    constexpr Effects kRemoves = kDeletesQueue | kRemovesRoute;
     // A script may remove the routes to a queue so that the queue stays empty.
     if (const auto* const m = without_reply<amqp::QueuePurge>(command))
         return Method{kNoEffect, kRemovesRoute, {queue(m->queue)}};
@@ -35,7 +35,7 @@ std::optional<ChangePipeline::Method> ChangePipeline::describe(
         const Name name = queue(m->queue);
         // Dead letters are a route to other queues.
         const QueueEntry* const entry = vhost.find_queue(name.second);
-        const Effect effect =
+        const Effects effect =
             entry && entry->settings.dead_letter_exchange ? kRemovesRoute : kDeletesQueue;
         // Another node may propose the deletion, which could then overtake a new binding.
         if (!m->if_empty && !m->if_unused) return Method{effect, kAdds, {name}, true};

@@ -33,18 +33,19 @@ public:
     void clear() { *this = {}; }
 
 private:
-    enum Effect : std::uint8_t {
-        kNoEffect = 0,
-        kAdds = 1,
-        kDeletesQueue = 2,
-        kRemovesRoute = 4,
-    };
+    /// Each effect of a change is one bit.
+    using Effects = unsigned;
+    static constexpr Effects kNoEffect = 0;
+    static constexpr Effects kAdds = 1;
+    static constexpr Effects kDeletesQueue = 2;
+    static constexpr Effects kRemovesRoute = 4;
+
     enum class Kind : std::uint8_t { queue, exchange };
     using Name = std::pair<Kind, Bytes>;
     struct Method {
-        Effect effect = kNoEffect;
+        Effects effect = kNoEffect;
         /// The method depends on every pending change with one of these effects.
-        unsigned depends_on = kNoEffect;
+        Effects depends_on = kNoEffect;
         /// These are the names of its queues and exchanges.
         std::vector<Name> names;
         /// The method creates or deletes the object with its only name.
@@ -54,7 +55,7 @@ private:
         const LaneCommand& command, const VirtualHost& vhost, Rules rules);
 
     std::optional<Method> admitted_;
-    unsigned pending_effects_ = kNoEffect;
+    Effects pending_effects_ = kNoEffect;
     std::set<Name> pending_names_;
 };
 

@@ -134,7 +134,7 @@ struct ChannelState {
     bool waiting = false;
     /// The channel waits for a change of definitions. Only its result or a close ends that wait.
     bool awaits_proposal = false;
-    /// It exists in a cluster once the connection's close has arrived behind deferred commands.
+    /// Only the channel of a closing connection in a cluster has one.
     std::unique_ptr<ChangePipeline> pipeline;
     /// What the command at the front of `deferred` waits for (see Sessions::park).
     ParkReason parked = ParkReason::none;

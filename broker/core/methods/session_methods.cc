@@ -139,11 +139,11 @@ void SessionMethods::perform(LaneIndex lane, CloseSession& command) {
     const auto yield = [&](CloseSession rest) {
         sessions_.park_close(*session, std::move(rest), ParkReason::turn);
     };
-    changes_.open_pipelines(*session);
     if (session->waits_for_turn) return yield(std::move(command));
-    if (changes_.wait_with_close(*session, command) ||
-        leader_wait_.wait_with_close(*session, command))
-        return;
+    if (changes_.wait_with_close(*session, command)) return;
+    // A script that has only changes runs them one by one, so an outage leaves just one in doubt.
+    changes_.open_pipelines(*session);
+    if (leader_wait_.wait_with_close(*session, command)) return;
     if (core_.client_work.is_over()) return yield(std::move(command));
     core_.client_work.add_end();
     std::vector<ChannelId> ids;

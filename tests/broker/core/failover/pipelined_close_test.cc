@@ -188,6 +188,19 @@ TEST_P(PipelinedCloseTest, WithoutAMajorityOnlyTheFirstDeletionIsProposed) {
     EXPECT_TRUE(exists(names[1]));
 }
 
+TEST_P(PipelinedCloseTest, AnOutageLeavesOneDeletionInDoubtIfAScriptHasOnlyChanges) {
+    nodes.freeze(2);
+    delete_all(false);
+    purge_and_close();
+    ASSERT_FALSE(nodes.node(1).core().topology().find_vhost("/")->find_queue(names[0]));
+    nodes.hold_metadata(1, true);
+    nodes.wake(2);
+    pass(6000);
+    end_script();
+    EXPECT_FALSE(exists(names[1]));
+    EXPECT_TRUE(exists(names[2]));
+}
+
 /// Runs a random script with no-wait on the queues of the client's own node.
 class RandomScript {
 public:
