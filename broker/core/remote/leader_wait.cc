@@ -21,8 +21,8 @@ constexpr Milliseconds kMethodTimeout{5000};
 /// A close waits this long for each step if it would otherwise drop or reorder commands. A node
 /// that hangs is given up within twenty seconds, and the close awaits that node in any case.
 constexpr Milliseconds kStepTimeout{25'000};
-/// The commit of a client that has exited gets only this long, because the connection still holds
-/// its exclusive queues and deliveries when the program is started again.
+/// A commit or reset by a client that has exited gets only this long, because the connection still
+/// holds its exclusive queues and deliveries when the program is started again.
 constexpr Milliseconds kExitTimeout{250};
 constexpr Milliseconds kCloseCheckInterval{50};
 constexpr Milliseconds kSearchIntervalMax{1000};
@@ -163,20 +163,24 @@ bool LeaderWait::wait_with_commit(ChannelState& channel) {
 bool LeaderWait::has_pending_method(const SessionState& session) const {
     if (core_.stopping || session.closing || !peers_.reaches_majority()) return false;
     const bool has_exited = !session.stats->awaits_close_ok;
-    bool commits = false;
+    bool needs_reply = false;
     bool gets = false;
     for (const auto& [id, channel] : session.channels) {
         // Once the client has gone, a late removal would take the messages of the next program.
         if (has_exited && std::ranges::any_of(channel->deferred, may_remove_messages)) return false;
         if (!has_exited && has_removal(core_.topology, *channel)) return true;
-        if (!has_exited && core_.clustered() && has_reset_at_risk(core_.topology, peers_, *channel))
-            return true;
+        const bool resets =
+            core_.clustered() && has_reset_at_risk(core_.topology, peers_, *channel);
+        if (!has_exited && resets) return true;
         if (core_.clustered() && has_guarded_removal(*channel)) return true;
-        commits = commits || has_uncommitted_acks(*channel);
+        // The refusal of a conditional deletion would drop the publishes of a client that has gone.
+        needs_reply = needs_reply ||
+                      (resets && channel->remote && !channel->remote->awaits_guard()) ||
+                      has_uncommitted_acks(*channel);
         gets = gets || has_auto_ack_get(*channel);
     }
     // During the wait, such a get would take a message that a closing client does not read.
-    return core_.clustered() && commits && !gets;
+    return core_.clustered() && needs_reply && !gets;
 }
 
 std::optional<Milliseconds> LeaderWait::next_close_deadline() const {

@@ -217,6 +217,20 @@ TEST_P(QueueResetTest, ACloseDoesNotWaitForTheDeletionOfAnotherQueueThanItDeclar
     EXPECT_TRUE(nodes.node(2).core().topology().find_vhost("/")->find_queue("other"));
 }
 
+TEST_P(QueueResetTest, AClientThatExitsKeepsAQueueThatItDeclaresAgain) {
+    pass(300);
+    nodes.stall(2, 1);
+    nodes.stall(1, 2);
+    client.send(1, amqp::QueueDelete{.queue = "results", .no_wait = true});
+    client.send(1, amqp::QueueDeclare{.queue = "results", .durable = true, .no_wait = true});
+    client.publish(1, "", "results", "done");
+    nodes.run();
+    client.drop();
+    pass(100);
+    nodes.unstall_all();
+    expect_result();
+}
+
 TEST_P(QueueResetTest, ACloseKeepsAnUnreplicatedQueueThatIsDeclaredAgain) {
     home.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "local"});
     pass(100);
