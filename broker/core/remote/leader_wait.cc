@@ -21,8 +21,9 @@ constexpr Milliseconds kMethodTimeout{5000};
 /// A close waits this long for each step if it would otherwise drop or reorder commands. A node
 /// that hangs is given up within twenty seconds, and the close awaits that node in any case.
 constexpr Milliseconds kStepTimeout{25'000};
-/// A commit or reset by a client that has exited gets only this long, because the connection still
-/// holds its exclusive queues and deliveries when the program is started again.
+/// The commit of a client that has exited gets only this long, because the connection still holds
+/// its exclusive queues and deliveries when the program is started again. So does each step of a
+/// script that declares a queue again.
 constexpr Milliseconds kExitTimeout{250};
 constexpr Milliseconds kCloseCheckInterval{50};
 constexpr Milliseconds kSearchIntervalMax{1000};
@@ -79,11 +80,32 @@ bool has_uncommitted_acks(const ChannelState& channel) {
     return false;
 }
 
+/// Returns true if the script of a client that has exited must await its replies, because it would
+/// otherwise delete a queue that it wants to keep. A conditional deletion prevents the wait, since
+/// its refusal would drop the publishes behind it.
+bool must_keep_order(const Topology& topology, const Peers& peers, const SessionState& session) {
+    bool declares_again = false;
+    for (const auto& [id, channel] : session.channels) {
+        if (has_auto_ack_get(*channel) || (channel->remote && channel->remote->awaits_guard()) ||
+            std::ranges::any_of(channel->deferred, is_conditional_deletion))
+            return false;
+        declares_again = declares_again || has_declaration_at_risk(topology, peers, *channel);
+    }
+    return declares_again;
+}
+
 /// Each step of a channel extends the deadline if the channel would lose commands at it.
 Milliseconds deadline_of(
     const Topology& topology, const Peers& peers, const ParkedClose& close,
     const SessionState& session) {
-    if (close.exited_at) return *close.exited_at + kExitTimeout;
+    if (close.exited_at) {
+        Milliseconds last_step = *close.exited_at;
+        for (const auto& [id, channel] : session.channels) {
+            if (has_declaration_at_risk(topology, peers, *channel))
+                last_step = std::max(last_step, channel->advanced_at);
+        }
+        return last_step + kExitTimeout;
+    }
     Milliseconds deadline = close.since + kMethodTimeout;
     for (const auto& [id, channel] : session.channels) {
         const Milliseconds extended = std::max(close.since, channel->advanced_at) + kStepTimeout;
@@ -97,8 +119,10 @@ Milliseconds deadline_of(
 
 /// A search of all scripts in each turn would stall the node, so the pause grows with their size.
 /// The result assumes that the other waiting closes have as many commands as this one.
-Milliseconds search_interval(const SessionState& session, std::int64_t closes) {
-    if (session.closing || !session.stats->awaits_close_ok) return Milliseconds{0};
+Milliseconds search_interval(
+    const ParkedClose& close, const SessionState& session, std::int64_t closes) {
+    const bool has_just_exited = !session.stats->awaits_close_ok && !close.exited_at;
+    if (session.closing || has_just_exited) return Milliseconds{0};
     std::int64_t commands = 0;
     for (const auto& [id, channel] : session.channels) commands += std::ssize(channel->deferred);
     return std::min(Milliseconds{closes * commands / kSearchedPerMillisecond}, kSearchIntervalMax);
@@ -111,6 +135,8 @@ void skip_replies(Sessions& sessions, const ChannelKey& key) {
         RemoteChannel* const remote = channel->remote.get();
         if (!remote || !remote->asked || channel->deferred.empty()) return;
         if (remote->awaits<amqp::QueueDelete>() || remote->awaits<amqp::QueuePurge>()) return;
+        // The skipped reply would count as that of the later removal.
+        if (std::ranges::any_of(channel->deferred, may_remove_messages)) return;
         remote->asked = nullptr;
         remote->when_gone.reset();
         sessions.resume(*channel);
@@ -163,24 +189,22 @@ bool LeaderWait::wait_with_commit(ChannelState& channel) {
 bool LeaderWait::has_pending_method(const SessionState& session) const {
     if (core_.stopping || session.closing || !peers_.reaches_majority()) return false;
     const bool has_exited = !session.stats->awaits_close_ok;
-    bool needs_reply = false;
+    if (has_exited && core_.clustered() && must_keep_order(core_.topology, peers_, session))
+        return true;
+    bool commits = false;
     bool gets = false;
     for (const auto& [id, channel] : session.channels) {
         // Once the client has gone, a late removal would take the messages of the next program.
         if (has_exited && std::ranges::any_of(channel->deferred, may_remove_messages)) return false;
         if (!has_exited && has_removal(core_.topology, *channel)) return true;
-        const bool resets =
-            core_.clustered() && has_reset_at_risk(core_.topology, peers_, *channel);
-        if (!has_exited && resets) return true;
+        if (!has_exited && core_.clustered() && has_reset_at_risk(core_.topology, peers_, *channel))
+            return true;
         if (core_.clustered() && has_guarded_removal(*channel)) return true;
-        // The refusal of a conditional deletion would drop the publishes of a client that has gone.
-        needs_reply = needs_reply ||
-                      (resets && channel->remote && !channel->remote->awaits_guard()) ||
-                      has_uncommitted_acks(*channel);
+        commits = commits || has_uncommitted_acks(*channel);
         gets = gets || has_auto_ack_get(*channel);
     }
     // During the wait, such a get would take a message that a closing client does not read.
-    return core_.clustered() && needs_reply && !gets;
+    return core_.clustered() && commits && !gets;
 }
 
 std::optional<Milliseconds> LeaderWait::next_close_deadline() const {
@@ -199,7 +223,7 @@ void LeaderWait::resume_closes() {
         const SessionState* const session = sessions_.find(close.lane, close.command.session);
         if (!session || core_.stopping) return true;
         const Milliseconds now = core_.now.monotonic;
-        if (now < close.searched_at + search_interval(*session, closes)) return false;
+        if (now < close.searched_at + search_interval(close, *session, closes)) return false;
         close.searched_at = now;
         if (!has_pending_method(*session)) return true;
         if (!session->stats->awaits_close_ok) {

@@ -19,9 +19,8 @@ std::optional<ByteView> asked_queue_name(const LaneCommand& command) {
     return std::nullopt;
 }
 
-}  // namespace
-
-bool has_reset_at_risk(const Topology& topology, const Peers& peers, const ChannelState& channel) {
+bool could_overtake(
+    const Topology& topology, const Peers& peers, const ChannelState& channel, bool counts_purges) {
     const VirtualHost* const vhost = channel.session->vhost;
     if (!vhost || channel.parked == ParkReason::alarm) return false;
     std::set<const RemoteNode*> asked_nodes;
@@ -50,10 +49,22 @@ bool has_reset_at_risk(const Topology& topology, const Peers& peers, const Chann
         const QueueEntry* const queue = vhost->find_queue(name);
         if (!queue || queue->here) continue;
         const bool waits = !asked_nodes.insert(peers.reachable_home(*queue)).second;
-        if (waits && method_as<amqp::QueuePurge>(command)) purged_late.insert(name);
+        if (counts_purges && waits && method_as<amqp::QueuePurge>(command))
+            purged_late.insert(name);
         if (method_as<amqp::QueueDelete>(command)) deleted.insert(name);
     }
     return false;
+}
+
+}  // namespace
+
+bool has_reset_at_risk(const Topology& topology, const Peers& peers, const ChannelState& channel) {
+    return could_overtake(topology, peers, channel, true);
+}
+
+bool has_declaration_at_risk(
+    const Topology& topology, const Peers& peers, const ChannelState& channel) {
+    return could_overtake(topology, peers, channel, false);
 }
 
 }  // namespace lvt::broker

@@ -11,5 +11,8 @@ namespace lvt::broker {
 /// method is answered first. A declaration can overtake its queue's deletion. A publish can
 /// overtake a purge that has to wait behind another method at the same node.
 bool has_reset_at_risk(const Topology& topology, const Peers& peers, const ChannelState& channel);
+/// Returns true only for the first of those two risks, which would leave the queue deleted.
+bool has_declaration_at_risk(
+    const Topology& topology, const Peers& peers, const ChannelState& channel);
 
 }  // namespace lvt::broker

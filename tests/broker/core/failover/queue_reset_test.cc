@@ -231,6 +231,26 @@ TEST_P(QueueResetTest, AClientThatExitsKeepsAQueueThatItDeclaresAgain) {
     expect_result();
 }
 
+TEST_P(QueueResetTest, AClientThatExitsKeepsAllQueuesOfAResetWhoseStepsAreQuick) {
+    pass(300);
+    nodes.stall(2, 1);
+    for (const char* const queue : {"results", "work", "q"}) {
+        client.send(1, amqp::QueueDelete{.queue = queue, .no_wait = true});
+        client.send(1, amqp::QueueDeclare{.queue = queue, .durable = true, .no_wait = true});
+        client.publish(1, "", queue, "done");
+    }
+    nodes.run();
+    client.drop();
+    pass(200);
+    nodes.unstall_all();
+    nodes.stall(0, 1);
+    pass(200);
+    nodes.unstall_all();
+    pass(1000);
+    for (const char* const queue : {"results", "work", "q"})
+        EXPECT_EQ(rest(queue), std::vector<Bytes>{"done"}) << queue;
+}
+
 TEST_P(QueueResetTest, ACloseKeepsAnUnreplicatedQueueThatIsDeclaredAgain) {
     home.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "local"});
     pass(100);
