@@ -248,6 +248,7 @@ bool LeaderWait::wait_with_close(SessionState& session, CloseSession& command) {
         if (!channel->remote || !has_reset_at_risk(core_.topology, peers_, *channel)) continue;
         if (session.stats->awaits_close_ok) sessions_.deny_close(key_of(*channel), kRemovalInDoubt);
         if (has_uncommitted_acks(*channel)) drop_settles(*channel);
+        drop_overtaken_deletions(*channel);
     }
     const auto publishes = [](const auto& one) {
         return one.second->server_awaited_until &&

@@ -67,4 +67,19 @@ bool has_declaration_at_risk(
     return could_overtake(topology, peers, channel, false);
 }
 
+void drop_overtaken_deletions(ChannelState& channel) {
+    std::set<ByteView> declared_later;
+    for (auto at = channel.deferred.end(); at != channel.deferred.begin();) {
+        --at;
+        const auto* const declaration = method_as<amqp::QueueDeclare>(*at);
+        if (declaration && !declaration->passive) declared_later.insert(declaration->queue);
+        const auto* const deletion = method_as<amqp::QueueDelete>(*at);
+        if (!deletion || !deletion->no_wait || is_conditional_deletion(*at) ||
+            !declared_later.contains(deletion->queue))
+            continue;
+        const QueueEntry* const queue = channel.session->vhost->find_queue(deletion->queue);
+        if (queue && !queue->here) at = channel.deferred.erase(at);
+    }
+}
+
 }  // namespace lvt::broker

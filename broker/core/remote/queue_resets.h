@@ -14,5 +14,8 @@ bool has_reset_at_risk(const Topology& topology, const Peers& peers, const Chann
 /// Returns true only for the first of those two risks, which would leave the queue deleted.
 bool has_declaration_at_risk(
     const Topology& topology, const Peers& peers, const ChannelState& channel);
+/// Drops each plain deletion with no-wait of a queue at another node that the channel declares
+/// again. If the channel cannot await its replies, such a queue would otherwise stay deleted.
+void drop_overtaken_deletions(ChannelState& channel);
 
 }  // namespace lvt::broker

@@ -251,6 +251,21 @@ TEST_P(QueueResetTest, AClientThatExitsKeepsAllQueuesOfAResetWhoseStepsAreQuick)
         EXPECT_EQ(rest(queue), std::vector<Bytes>{"done"}) << queue;
 }
 
+TEST_P(QueueResetTest, AResetThatCannotAwaitItsRepliesSkipsItsOtherDeletions) {
+    pass(300);
+    nodes.stall(2, 1);
+    for (const char* const queue : {"results", "q"}) {
+        client.send(1, amqp::QueueDelete{.queue = queue, .no_wait = true});
+        client.send(1, amqp::QueueDeclare{.queue = queue, .durable = true, .no_wait = true});
+    }
+    nodes.run();
+    client.drop();
+    pass(400);
+    nodes.unstall_all();
+    pass(1000);
+    EXPECT_EQ(rest("q"), numbers(0, 3));
+}
+
 TEST_P(QueueResetTest, ACloseKeepsAnUnreplicatedQueueThatIsDeclaredAgain) {
     home.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "local"});
     pass(100);
