@@ -22,8 +22,8 @@ constexpr Milliseconds kMethodTimeout{5000};
 /// that hangs is given up within twenty seconds, and the close awaits that node in any case.
 constexpr Milliseconds kStepTimeout{25'000};
 /// The commit of a client that has exited gets only this long, because the connection still holds
-/// its exclusive queues and deliveries when the program is started again. So does each step of a
-/// script that declares a queue again.
+/// its exclusive queues and deliveries when the program is started again. So does a script that
+/// declares a queue again, whose late removals would take the messages of the next program.
 constexpr Milliseconds kExitTimeout{250};
 constexpr Milliseconds kCloseCheckInterval{50};
 constexpr Milliseconds kSearchIntervalMax{1000};
@@ -98,14 +98,7 @@ bool must_keep_order(const Topology& topology, const Peers& peers, const Session
 Milliseconds deadline_of(
     const Topology& topology, const Peers& peers, const ParkedClose& close,
     const SessionState& session) {
-    if (close.exited_at) {
-        Milliseconds last_step = *close.exited_at;
-        for (const auto& [id, channel] : session.channels) {
-            if (has_declaration_at_risk(topology, peers, *channel))
-                last_step = std::max(last_step, channel->advanced_at);
-        }
-        return last_step + kExitTimeout;
-    }
+    if (close.exited_at) return *close.exited_at + kExitTimeout;
     Milliseconds deadline = close.since + kMethodTimeout;
     for (const auto& [id, channel] : session.channels) {
         const Milliseconds extended = std::max(close.since, channel->advanced_at) + kStepTimeout;
@@ -119,10 +112,8 @@ Milliseconds deadline_of(
 
 /// A search of all scripts in each turn would stall the node, so the pause grows with their size.
 /// The result assumes that the other waiting closes have as many commands as this one.
-Milliseconds search_interval(
-    const ParkedClose& close, const SessionState& session, std::int64_t closes) {
-    const bool has_just_exited = !session.stats->awaits_close_ok && !close.exited_at;
-    if (session.closing || has_just_exited) return Milliseconds{0};
+Milliseconds search_interval(const SessionState& session, std::int64_t closes) {
+    if (session.closing || !session.stats->awaits_close_ok) return Milliseconds{0};
     std::int64_t commands = 0;
     for (const auto& [id, channel] : session.channels) commands += std::ssize(channel->deferred);
     return std::min(Milliseconds{closes * commands / kSearchedPerMillisecond}, kSearchIntervalMax);
@@ -223,7 +214,7 @@ void LeaderWait::resume_closes() {
         const SessionState* const session = sessions_.find(close.lane, close.command.session);
         if (!session || core_.stopping) return true;
         const Milliseconds now = core_.now.monotonic;
-        if (now < close.searched_at + search_interval(close, *session, closes)) return false;
+        if (now < close.searched_at + search_interval(*session, closes)) return false;
         close.searched_at = now;
         if (!has_pending_method(*session)) return true;
         if (!session->stats->awaits_close_ok) {

@@ -231,7 +231,7 @@ TEST_P(QueueResetTest, AClientThatExitsKeepsAQueueThatItDeclaresAgain) {
     expect_result();
 }
 
-TEST_P(QueueResetTest, AClientThatExitsKeepsAllQueuesOfAResetWhoseStepsAreQuick) {
+TEST_P(QueueResetTest, AClientThatExitsKeepsAllQueuesOfAQuickReset) {
     pass(300);
     nodes.stall(2, 1);
     for (const char* const queue : {"results", "work", "q"}) {
@@ -241,10 +241,10 @@ TEST_P(QueueResetTest, AClientThatExitsKeepsAllQueuesOfAResetWhoseStepsAreQuick)
     }
     nodes.run();
     client.drop();
-    pass(200);
+    pass(60);
     nodes.unstall_all();
     nodes.stall(0, 1);
-    pass(200);
+    pass(60);
     nodes.unstall_all();
     pass(1000);
     for (const char* const queue : {"results", "work", "q"})
