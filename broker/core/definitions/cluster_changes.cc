@@ -277,7 +277,10 @@ void ClusterChanges::resume_client(Proposal::Client& client, const AdminReply& o
     if (client.is_pipelined) {
         channel->last_ticket = std::max(channel->last_ticket, core_.topology_ticket);
         // Only a race with another client fails the change. A later publish may need it.
-        if (outcome.outcome != AdminOutcome::done) deny_close_for_deferred(sessions_, *channel);
+        if (outcome.outcome != AdminOutcome::done)
+            deny_close_for_deferred(sessions_, *channel);
+        else if (client.check)
+            client.check(*channel);
         return;
     }
     channel->waiting = channel->awaits_proposal = false;

@@ -19,6 +19,9 @@ class Sessions;
 
 class ClusterChanges {
 public:
+    /// Returns an error if another client has declared the same name first, and differently.
+    using Check = std::function<Done(const SessionState&)>;
+
     ClusterChanges(
         CoreContext& core, Sessions& sessions, Peers& peers, Proposals& proposals,
         Definitions& definitions)
@@ -41,9 +44,10 @@ public:
     void await_earlier_changes(ChannelState& channel, Proposal::Client client);
     /// Makes the change that the method M needs: at once on a single node, and through the metadata
     /// group in a cluster. Then `answer(ChannelState&)` replies to the client. An error from it
-    /// fails the channel.
+    /// fails the channel. A change that a ChangePipeline takes gets no answer, but only the `check`.
     template <class M, class Answer>
-    Done make(ChannelState& channel, MetadataCommand command, const Answer& answer);
+    Done make(
+        ChannelState& channel, MetadataCommand command, const Answer& answer, Check check = {});
     /// Makes several changes in the same way, without checking the lengths of their names.
     template <class M, class Answer>
     Done make_all(ChannelState& channel, const ChangeDefinitions& request, Answer answer);
@@ -112,14 +116,22 @@ private:
 };
 
 template <class M, class Answer>
-Done ClusterChanges::make(ChannelState& channel, MetadataCommand command, const Answer& answer) {
+Done ClusterChanges::make(
+    ChannelState& channel, MetadataCommand command, const Answer& answer, Check check) {
     if (Bytes fault = long_name_in(command); !fault.empty())
         return amqp::AmqpError{amqp::ReplyCode::precondition_failed, std::move(fault)};
     if (!core_.clustered()) {
         definitions_.define(command, channel.session);
         return answer(channel);
     }
-    propose_for(channel, std::move(command), answering<M>(answer));
+    Proposal::Client client = answering<M>(answer);
+    if (check) {
+        client.check = [this, check = std::move(check)](ChannelState& waiting) {
+            if (const Done done = check(*waiting.session); done.has_error())
+                fail(waiting, caused_by<M>(done.error()));
+        };
+    }
+    propose_for(channel, std::move(command), std::move(client));
     return {};
 }
 

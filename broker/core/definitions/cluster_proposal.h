@@ -26,8 +26,10 @@ struct Proposal {
         std::function<void(ChannelState&, const AdminReply& outcome)> after;
         /// What it asked for is done, whatever becomes of the change.
         bool done = false;
-        /// The channel has gone on without the result (see ChangePipeline), so `after` is not run.
+        /// The channel has gone on without the result (see ChangePipeline).
         bool is_pipelined = false;
+        /// If this is set, it runs instead of `after` when a pipelined change has been made.
+        std::function<void(ChannelState&)> check;
     };
     struct AnswerAdmin {
         AdminId id;

@@ -29,6 +29,12 @@ Done check_supported(const Topology& topology, const MetadataCommand& command) {
     return AmqpError{ReplyCode::precondition_failed, std::move(missing)};
 }
 
+/// Returns an error if the exchange exists, and does not match the declaration.
+Done check_existing(const SessionState& session, const amqp::ExchangeDeclare& method) {
+    const Exchange* const exchange = session.vhost->find_exchange(method.exchange);
+    return exchange ? check_equivalent(*exchange, method, session.vhost->name()) : Done();
+}
+
 bool has_exchange_type(
     const CoreContext& core, const VirtualHost& vhost, const amqp::ExchangeDeclare& method) {
     if (!parse_exchange_type(method.type) && method.type != kDelayedMessageType) return false;
@@ -107,15 +113,17 @@ Done ExchangeMethods::make(ChannelState& channel, const amqp::ExchangeDeclare& m
     Done fits = core_.pinned.check_definitions(added_size(core_.topology, put));
     if (fits.has_error()) return fits;
     return changes_.make<amqp::ExchangeDeclare>(
-        channel, std::move(put), [this, method](ChannelState& c) { return answer(c, method); });
+        channel,
+        std::move(put),
+        [this, method](ChannelState& c) { return answer(c, method); },
+        [method](const SessionState& s) { return check_existing(s, method); });
 }
 
 Done ExchangeMethods::answer(ChannelState& channel, const amqp::ExchangeDeclare& method) {
     const VirtualHost& vhost = *channel.session->vhost;
     const Exchange* const exchange = vhost.find_exchange(method.exchange);
     if (!exchange) return not_found("exchange", method.exchange, vhost);
-    Done same = check_equivalent(*exchange, method, vhost.name());
-    if (same.has_error()) return same;
+    LVT_TRY(check_existing(*channel.session, method));
     warn_of_exchange_deduplication(core_, vhost.name(), method.exchange, method.arguments);
     const bool made_durable = exchange->durable && !exchange->predeclared;
     sessions_.reply_unchanged(channel, made_durable, method.no_wait, amqp::ExchangeDeclareOk{});

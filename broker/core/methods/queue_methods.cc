@@ -180,6 +180,14 @@ Done check_conditions_supported(const QueueEntry& queue, const amqp::QueueDelete
             method.if_unused ? "if-unused" : "if-empty")};
 }
 
+/// Returns an error if the queue exists, and does not match the declaration.
+Done check_existing(const SessionState& session, const amqp::QueueDeclare& method) {
+    const QueueEntry* const queue = session.vhost->find_queue(method.queue);
+    if (!queue) return {};
+    if (is_locked(*queue, session) || queue->exclusive != method.exclusive) return locked(*queue);
+    return check_equivalent(*queue, method, session.vhost->name());
+}
+
 }  // namespace
 
 amqp::AmqpResult<Bytes> resolve_queue_name(const ChannelState& channel, ByteView name) {
@@ -339,7 +347,10 @@ Done QueueMethods::make(ChannelState& channel, const amqp::QueueDeclare& method)
     // A ChangePipeline skips the answer.
     channel.last_queue = name;
     return changes_.make<amqp::QueueDeclare>(
-        channel, std::move(put), [this, method](ChannelState& c) { return answer(c, method); });
+        channel,
+        std::move(put),
+        [this, method](ChannelState& c) { return answer(c, method); },
+        [method](const SessionState& s) { return check_existing(s, method); });
 }
 
 Done QueueMethods::answer(ChannelState& channel, const amqp::QueueDeclare& method) {
@@ -351,9 +362,7 @@ Done QueueMethods::answer(ChannelState& channel, const amqp::QueueDeclare& metho
         if (!method.no_wait) sessions_.reply(channel, amqp::QueueDeclareOk{method.queue, 0, 0});
         return {};
     }
-    if (is_locked(*queue, session) || queue->exclusive != method.exclusive) return locked(*queue);
-    Done same = check_equivalent(*queue, method, session.vhost->name());
-    if (same.has_error()) return same;
+    LVT_TRY(check_existing(session, method));
     warn_of_ignored_deduplication(core_, *queue, method.arguments);
     if (!queue->here) {
         Done asked = remote_.declare(channel, *queue, method.no_wait);

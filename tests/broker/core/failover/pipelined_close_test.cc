@@ -40,6 +40,19 @@ protected:
         for (const Bytes& name : names)
             client.send(1, amqp::QueueDelete{.queue = name, .if_empty = if_empty, .no_wait = true});
     }
+    /// Closes behind a declaration and a publish, just after another client has sent its own.
+    template <class Declare>
+    void race(const Declare& own, const Declare& rival, ByteView exchange) {
+        begin_script();
+        client.send(1, own);
+        client.publish(1, exchange, "new", "job");
+        client.send(0, amqp::ConnectionClose{});
+        nodes.client(1).send(1, rival);
+        pass(100);
+        nodes.unstall_all();
+        pass(100);
+        end_script();
+    }
     bool is_purged() { return entry(1, "jobs").here->order.ready() == 0; }
     bool exists(ByteView queue) {
         return nodes.node(2).core().topology().find_vhost("/")->find_queue(queue) != nullptr;
@@ -132,6 +145,25 @@ TEST_P(PipelinedCloseTest, TheCloseFailsIfAPublishMayHaveNeededABindingThatFaile
     pass(100);
     end_script();
     EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
+}
+
+TEST_P(PipelinedCloseTest, AQueueThatAnotherClientDeclaresDifferentlyGetsNoPublish) {
+    race(declaration_of("new"), amqp::QueueDeclare{.queue = "new", .exclusive = true}, "");
+    EXPECT_EQ(client.expect<amqp::ChannelClose>().reply_code, 405);
+}
+
+TEST_P(PipelinedCloseTest, AnExchangeThatAnotherClientDeclaresDifferentlyGetsNoPublish) {
+    race(
+        amqp::ExchangeDeclare{.exchange = "x", .type = "fanout", .no_wait = true},
+        amqp::ExchangeDeclare{.exchange = "x", .type = "direct"},
+        "x");
+    EXPECT_EQ(client.expect<amqp::ChannelClose>().reply_code, 406);
+}
+
+TEST_P(PipelinedCloseTest, AQueueThatAnotherClientDeclaresAlikeGetsThePublish) {
+    race(declaration_of("new"), declaration_of("new"), "");
+    client.expect<amqp::ConnectionCloseOk>();
+    EXPECT_EQ(rest("new"), std::vector<Bytes>{"job"});
 }
 
 TEST_P(PipelinedCloseTest, ADeletionAtAnotherNodeDoesNotOvertakeABinding) {
