@@ -24,13 +24,13 @@ std::optional<ChangePipeline::Method> ChangePipeline::describe(
     const auto exchange = [](ByteView name) {
         return Name{Kind::exchange, without_line_ends(name)};
     };
-    // The channel awaits a proposal that is described as having no effect.
-    const Effects declares = rules.counts_declarations ? kNoEffect : kAdds;
-    // A removal can take an auto-delete exchange with it, and makes room for new definitions.
+    // A removal can take an auto-delete exchange with it.
     constexpr Effects kRemoves = kDeletesQueue | kRemovesRoute;
-    // A script may remove the routes to a queue so that the queue stays empty.
+    const Effects changes_count = rules.is_near_limit ? kDeclares | kRemoves : kNoEffect;
+    // A script may remove the routes to a queue so that the queue stays empty. Once its client has
+    // gone, a late purge would take the messages of the next program, which is worse.
     if (const auto* const m = without_reply<amqp::QueuePurge>(command))
-        return Method{kNoEffect, kRemovesRoute, {queue(m->queue)}};
+        return Method{kNoEffect, rules.awaits_close ? kRemovesRoute : kNoEffect, {queue(m->queue)}};
     if (const auto* const m = without_reply<amqp::QueueDelete>(command)) {
         const Name name = queue(m->queue);
         // Dead letters are a route to other queues.
@@ -38,23 +38,28 @@ std::optional<ChangePipeline::Method> ChangePipeline::describe(
         const Effects effect =
             entry && entry->settings.dead_letter_exchange ? kRemovesRoute : kDeletesQueue;
         // Another node may propose the deletion, which could then overtake a new binding.
-        if (!m->if_empty && !m->if_unused) return Method{effect, kAdds, {name}, true};
-        if (rules.awaits_conditions) return std::nullopt;
-        return Method{effect, kAdds | kRemovesRoute, {name}, true};
+        if (!m->if_empty && !m->if_unused) return Method{effect, kBinds, {name}, true};
+        // The client can still learn that the deletion has failed.
+        if (rules.awaits_close) return std::nullopt;
+        return Method{effect, kBinds | kRemovesRoute, {name}, true};
     }
     // A script may use an exclusive queue as a lock.
     if (const auto* const m = without_reply<amqp::QueueDeclare>(command); m && !m->exclusive)
-        return Method{declares, kRemoves, {queue(m->queue)}, true};
-    if (const auto* const m = without_reply<amqp::ExchangeDeclare>(command))
-        return Method{declares, kRemoves, {exchange(m->exchange)}, true};
+        return Method{kDeclares, changes_count, {queue(m->queue)}, true};
+    if (const auto* const m = without_reply<amqp::ExchangeDeclare>(command)) {
+        const Name name = exchange(m->exchange);
+        const Exchange* const old = vhost.find_exchange(name.second);
+        const Effects deletes_old = old && old->auto_delete ? kRemoves : kNoEffect;
+        return Method{kDeclares, changes_count | deletes_old, {name}, true};
+    }
     if (const auto* const m = without_reply<amqp::QueueBind>(command))
-        return Method{kAdds, kRemoves, {queue(m->queue), exchange(m->exchange)}};
+        return Method{kBinds, kRemoves, {queue(m->queue), exchange(m->exchange)}};
     if (const auto* const m = without_reply<amqp::ExchangeBind>(command))
-        return Method{kAdds, kRemoves, {exchange(m->destination), exchange(m->source)}};
+        return Method{kBinds, kRemoves, {exchange(m->destination), exchange(m->source)}};
     if (const auto* const m = without_reply<amqp::ExchangeUnbind>(command))
-        return Method{kRemovesRoute, kAdds, {exchange(m->destination), exchange(m->source)}};
+        return Method{kRemovesRoute, kBinds, {exchange(m->destination), exchange(m->source)}};
     if (const auto* const m = without_reply<amqp::ExchangeDelete>(command); m && !m->if_unused)
-        return Method{kRemovesRoute, kAdds, {exchange(m->exchange)}, true};
+        return Method{kRemovesRoute, kBinds, {exchange(m->exchange)}, true};
     return std::nullopt;
 }
 

@@ -17,12 +17,12 @@ class VirtualHost;
 
 class ChangePipeline {
 public:
-    /// These say which methods need their result before the next command runs.
+    /// These circumstances make more methods depend on each other.
     struct Rules {
-        /// The client can still learn that a conditional deletion has failed.
-        bool awaits_conditions = false;
-        /// A limit counts the queues or exchanges, and would miss those that are only proposed.
-        bool counts_declarations = false;
+        /// The client has not gone, so its next program has yet to start.
+        bool awaits_close = false;
+        /// The pending proposals could reach a limit of queues or exchanges.
+        bool is_near_limit = false;
     };
 
     /// Returns true if the command, which is to run next, cannot depend on a pending change.
@@ -36,9 +36,10 @@ private:
     /// Each effect of a change is one bit.
     using Effects = unsigned;
     static constexpr Effects kNoEffect = 0;
-    static constexpr Effects kAdds = 1;
-    static constexpr Effects kDeletesQueue = 2;
-    static constexpr Effects kRemovesRoute = 4;
+    static constexpr Effects kDeclares = 1;
+    static constexpr Effects kBinds = 2;
+    static constexpr Effects kDeletesQueue = 4;
+    static constexpr Effects kRemovesRoute = 8;
 
     enum class Kind : std::uint8_t { queue, exchange };
     using Name = std::pair<Kind, Bytes>;

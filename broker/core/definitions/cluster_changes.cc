@@ -7,6 +7,7 @@
 #include "broker/core/delivery/queue_limits.h"
 #include "broker/core/replication/queue_migration.h"
 #include "broker/core/replication/shard_placement.h"
+#include "broker/core/topology/configured_rules.h"
 #include "broker/core/topology/replicate_parameter.h"
 #include "broker/core/topology/topology_errors.h"
 
@@ -44,13 +45,11 @@ void remember_deletions(CoreContext& core, const ChangeDefinitions& request) {
     }
 }
 
-ChangePipeline::Rules pipeline_rules(const CoreContext& core, const SessionState& session) {
-    const ResourceLimits& limits = core.options.rules.limits;
-    const amqp::Table& vhost_limits = core.topology.definitions(session.vhost->name()).limits;
-    return {
-        .awaits_conditions = session.stats->awaits_close_ok,
-        .counts_declarations =
-            limits.queues || limits.exchanges || find_limit(vhost_limits, "max-queues")};
+/// Returns true if that many more queues or exchanges could reach a limit.
+bool is_near_limit(const CoreContext& core, const VirtualHost& vhost, std::size_t more) {
+    const auto in_vhost = find_limit(core.topology.definitions(vhost.name()).limits, "max-queues");
+    return (in_vhost && vhost.queues().size() + more >= *in_vhost) ||
+           could_reach_limit(core.topology, core.options.rules.limits, more);
 }
 
 }  // namespace
@@ -106,7 +105,9 @@ void ClusterChanges::open_pipelines(SessionState& session) const {
 bool ClusterChanges::wait_for_pipeline(ChannelState& channel) {
     const SessionState& session = *channel.session;
     if (session.closing || !session.vhost) return false;
-    const ChangePipeline::Rules rules = pipeline_rules(core_, session);
+    const ChangePipeline::Rules rules{
+        .awaits_close = session.stats->awaits_close_ok,
+        .is_near_limit = is_near_limit(core_, *session.vhost, proposals_.pending().size())};
     if (channel.pipeline->admit(channel.deferred.front(), *session.vhost, rules)) return false;
     await_earlier_changes(channel, {});
     return true;

@@ -53,6 +53,11 @@ protected:
         pass(100);
         end_script();
     }
+    void limit_queues(std::int64_t most) {
+        nodes.node(1).begin(ChangeDefinitions{
+            {PutLimits{false, "/", amqp::Table().add_long("max-queues", most)}}, {}});
+        pass(100);
+    }
     bool is_purged() { return entry(1, "jobs").here->order.ready() == 0; }
     bool exists(ByteView queue) {
         return nodes.node(2).core().topology().find_vhost("/")->find_queue(queue) != nullptr;
@@ -106,6 +111,39 @@ TEST_P(PipelinedCloseTest, AClientThatGivesUpItsCloseDoesNotPurgeTheJobsOfTheNex
     EXPECT_FALSE(exists(names.back()));
 }
 
+TEST_P(PipelinedCloseTest, APurgeDoesNotWaitForQueuesThatReplaceOthersFarFromTheLimit) {
+    limit_queues(100);
+    begin_script();
+    for (const Bytes& name : names) {
+        client.send(
+            1, amqp::ExchangeDeclare{.exchange = "new" + name, .type = "direct", .no_wait = true});
+        client.send(1, declaration_of("new" + name));
+        client.send(1, amqp::QueueDelete{.queue = name, .no_wait = true});
+    }
+    purge_and_close();
+    nodes.unstall_all();
+    pass(100);
+    EXPECT_TRUE(is_purged());
+    end_script();
+    client.expect<amqp::ConnectionCloseOk>();
+    EXPECT_TRUE(exists("new" + names.back()));
+    EXPECT_FALSE(exists(names.back()));
+}
+
+TEST_P(PipelinedCloseTest, ThePurgeOfAClientThatHasGoneDoesNotWaitForTheRemovalOfRoutes) {
+    client.call<amqp::ExchangeDeclareOk>(
+        1, amqp::ExchangeDeclare{.exchange = "x", .type = "fanout"});
+    begin_script();
+    client.send(1, amqp::ExchangeDelete{.exchange = "x", .no_wait = true});
+    purge_and_close();
+    client.drop();
+    pass(100);
+    nodes.client(1).publish(1, "", "jobs", "new");
+    pass(100);
+    end_script();
+    EXPECT_EQ(rest("jobs"), std::vector<Bytes>{"new"});
+}
+
 TEST_P(PipelinedCloseTest, AScriptThatIsLongerThanThePipelineEnds) {
     begin_script();
     for (const Bytes& key : numbers(0, 600)) {
@@ -123,15 +161,23 @@ TEST_P(PipelinedCloseTest, AScriptThatIsLongerThanThePipelineEnds) {
 }
 
 TEST_P(PipelinedCloseTest, DeclarationsKeepTheLimitOfQueues) {
-    nodes.node(1).begin(
-        ChangeDefinitions{{PutLimits{false, "/", amqp::Table().add_long("max-queues", 23)}}, {}});
-    pass(100);
+    limit_queues(23);
     begin_script();
     for (const char* const name : {"fits", "exceeds"}) client.send(1, declaration_of(name));
     purge_and_close();
     end_script();
     EXPECT_TRUE(exists("fits"));
     EXPECT_FALSE(exists("exceeds"));
+}
+
+TEST_P(PipelinedCloseTest, ADeletionMakesRoomForADeclarationAtTheLimit) {
+    limit_queues(22);
+    begin_script();
+    client.send(1, amqp::QueueDelete{.queue = "0", .no_wait = true});
+    client.send(1, declaration_of("fits"));
+    purge_and_close();
+    end_script();
+    EXPECT_TRUE(exists("fits"));
 }
 
 TEST_P(PipelinedCloseTest, TheCloseFailsIfAPublishMayHaveNeededABindingThatFailed) {
