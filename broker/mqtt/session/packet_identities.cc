@@ -2,6 +2,7 @@
 
 #include "protocol/base/byte_reader.h"
 #include "protocol/base/byte_writer.h"
+#include "storage/crc32c.h"
 
 namespace lvt::broker::mqtt {
 namespace {
@@ -37,12 +38,12 @@ Bytes PacketIdentities::encode() const {
 }
 
 std::uint64_t PacketIdentities::of(const PublishPacket& packet) const {
-    std::uint64_t hash =
+    const std::uint64_t hash =
         scrambled(salt_ + (std::uint64_t{releases_of(packet.id)} << 16 | packet.id));
     // A device that has lost its own state may reuse an ID without having released it.
-    for (const ByteView part : {packet.topic, packet.payload.substr(0, 256)})
-        for (const char c : part) hash = (hash ^ static_cast<std::uint8_t>(c)) * 0x100000001b3;
-    return (scrambled(hash + packet.payload.size()) >> 3 | 1) << 1;
+    const std::uint64_t content =
+        std::uint64_t{storage::crc32c(0, packet.topic)} << 32 | storage::crc32c(0, packet.payload);
+    return (scrambled(scrambled(hash ^ content) + packet.payload.size()) >> 3 | 1) << 1;
 }
 
 void PacketIdentities::release(PacketId id) {

@@ -28,6 +28,18 @@ TEST(PacketIdentities, ChangeOnlyWithTheReleaseOfTheirOwnIdAndSurviveTheirEncodi
     }
 }
 
+TEST(PacketIdentities, DependOnEveryByteOfThePayload) {
+    const PacketIdentities identities(7);
+    std::set<std::uint64_t> all;
+    for (std::size_t at = 0; at < 1000; ++at) {
+        Bytes payload(1000, ' ');
+        payload[at] = 'x';
+        PublishPacket packet = packet_with(1);
+        packet.payload = payload;
+        ASSERT_TRUE(all.insert(identities.of(packet)).second) << at;
+    }
+}
+
 TEST(PacketIdentities, StaySmallForAClientThatCountsItsIdsUp) {
     PacketIdentities identities(7);
     for (std::uint32_t count = 0; count < 150'000; ++count) {
