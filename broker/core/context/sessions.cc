@@ -152,6 +152,8 @@ void Sessions::drain_deferred(SessionState& session, ChannelId id) {
              channel && !channel->deferred.empty() && !session.closing;
              channel = session.channel(id)) {
             if (channel->remote && channel->remote->awaits_guard()) drop_guarded(*channel);
+            if (channel->remote && channel->remote->asked)
+                channel->remote->has_skipped_reply = true;
             const std::size_t before = channel->deferred.size();
             const std::uint64_t proposal = session.last_proposal;
             channel->awaits_proposal = false;

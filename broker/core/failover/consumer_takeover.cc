@@ -33,6 +33,7 @@ void ConsumerTakeover::reserve_ahead(const ChannelState& channel, const Attach& 
 }
 
 bool ConsumerTakeover::begin(ChannelState& channel, Attach& command) {
+    basic_.free_slot(channel, command.slot);
     const std::unique_ptr<amqp::BasicConsume> method = std::move(command.method);
     const QueueEntry* const entry = channel.session->vhost->find_queue(method->queue);
     if (!entry || !entry->here) {

@@ -152,7 +152,15 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicQos& method) {
     return {};
 }
 
+void BasicMethods::free_slot(ChannelState& channel, ConsumerSlot slot) {
+    Consumer* const previous = channel.consumer(slot);
+    if (!previous || !previous->queue) return;
+    if (slot < channel.consumer_memory.size()) channel.consumer_memory[slot].clear();
+    if (Queue* const queue = cancel(channel, *previous, Cancel{})) queue_lost_consumer(*queue);
+}
+
 void BasicMethods::perform(ChannelState& channel, Consume& command) {
+    free_slot(channel, command.slot);
     if (channel.remote) channel.remote->pending_acks.forget_slot(command.slot);
     forget_ids_of_slot(channel, command.slot);
     Done done = charge_consumer(core_.pinned, sessions_, channel, command);

@@ -61,6 +61,9 @@ public:
     Done run(ChannelState& channel, const amqp::TxRollback&);
     Done run(ChannelState& channel, const amqp::BasicQos& method);
     Done run(ChannelState& channel, const amqp::BasicGet& method);
+    /// Cancels the consumer in the slot of a new one. The client's node may have moved it to a new
+    /// leader of its queue that this node has not heard of yet.
+    void free_slot(ChannelState& channel, ConsumerSlot slot);
     /// `resumed` is null unless the consumer comes from the previous leader.
     Done consume(ChannelState& channel, Consume& command, const StreamPlace* resumed = nullptr);
 

@@ -349,6 +349,8 @@ struct RemoteChannel {
     bool silent = false;
     /// The method is a deletion with a condition, which guards the removals behind it.
     bool is_guard = false;
+    /// A close has run past an unanswered method, so an answer may not be that of the last one.
+    bool has_skipped_reply = false;
     /// The answer where the node goes down instead; null: the channel fails.
     std::unique_ptr<amqp::Method> if_lost;
     /// Where another node comes to serve the queue instead: what that one is asked. Nothing: it cannot be.

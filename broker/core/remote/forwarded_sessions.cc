@@ -38,22 +38,13 @@ bool is_get(const LaneCommand& command) {
     return perform && std::holds_alternative<amqp::BasicGet>(*perform->method);
 }
 
-/// Frees the slot for a new consumer. It may still hold a consumer of a replicated queue, which the
-/// client's node has moved to a new leader that this node has not heard of yet.
-Result<void> free_slot(
-    Sessions& sessions, SessionState* forwarded, ChannelId id, ConsumerSlot slot) {
+/// The slot of a new consumer may only hold one that BasicMethods::free_slot is meant to replace.
+Result<void> check_slot(SessionState* forwarded, ChannelId id, ConsumerSlot slot) {
     const ChannelState* const channel = forwarded ? forwarded->channel(id) : nullptr;
     const Consumer* const there = channel ? channel->consumer(slot) : nullptr;
     const Queue* const queue = there ? there->queue : nullptr;
     if (slot == 0 || slot > kSlotMax || (queue && !queue->entry.replicated))
         return Error{ErrorKind::corrupt, "it consumes in a slot that is taken"};
-    if (!queue) return {};
-    Cancel cancel;
-    cancel.session = forwarded->id;
-    cancel.channel = id;
-    cancel.slot = slot;
-    cancel.no_wait = true;
-    sessions.perform(sessions.forwarded_lane(), std::move(cancel));
     return {};
 }
 
@@ -182,12 +173,12 @@ void ForwardedSessions::end_forwarded(SessionId id) {
 }
 
 Result<void> ForwardedSessions::handle(RemoteNode& peer, Consume& item) {
-    LVT_TRY(free_slot(sessions_, find_forwarded(peer, item.session), item.channel, item.slot));
+    LVT_TRY(check_slot(find_forwarded(peer, item.session), item.channel, item.slot));
     return handle_command(peer, item);
 }
 
 Result<void> ForwardedSessions::handle(RemoteNode& peer, Attach& item) {
-    LVT_TRY(free_slot(sessions_, find_forwarded(peer, item.session), item.channel, item.slot));
+    LVT_TRY(check_slot(find_forwarded(peer, item.session), item.channel, item.slot));
     DeliveryIndex end = 0;
     for (const ClaimedMessage& one : item.claims->messages) {
         if (one.index < end || one.index >= item.claims->next)

@@ -129,6 +129,7 @@ void skip_replies(Sessions& sessions, const ChannelKey& key) {
         // The skipped reply would count as that of the later removal.
         if (std::ranges::any_of(channel->deferred, may_remove_messages)) return;
         remote->asked = nullptr;
+        remote->has_skipped_reply = true;
         remote->when_gone.reset();
         sessions.resume(*channel);
     }

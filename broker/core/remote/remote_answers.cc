@@ -157,6 +157,12 @@ Result<void> RemoteAnswers::handle(RemoteNode& peer, NotLeader& item) {
     if (!channel || channel->remote->asked != &peer) return {};
     RemoteChannel& remote = *channel->remote;
     if (!remote.again) return fail_asked(*channel), Result<void>();
+    // The last method may have run, and only a declaration can safely run twice.
+    if (remote.has_skipped_reply && !method_as<amqp::QueueDeclare>(*remote.again)) {
+        remote.asked = nullptr;
+        sessions_.resume(*channel);
+        return {};
+    }
     if (const auto* const consume = std::get_if<Consume>(&*remote.again))
         remote.consumers[consume->slot] = {};
     ask_next_leader(*channel);

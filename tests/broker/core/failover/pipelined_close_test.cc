@@ -53,6 +53,23 @@ protected:
         pass(100);
         end_script();
     }
+    /// Begins a script with a declaration that node 0 will send back, because node 1 has yet to
+    /// learn that its queue is deleted.
+    void begin_with_stale_declaration() {
+        home.declare_queue(1, "gone");
+        nodes.stall(0, 1);
+        nodes.hold_metadata(1, true);
+        nodes.client(0).send(1, amqp::QueueDelete{.queue = "gone"});
+        pass(100);
+        client.send(1, declaration_of("gone"));
+    }
+    /// The change keeps the close waiting until the first answer of node 0 has arrived.
+    void exit_behind_change() {
+        client.send(1, amqp::ExchangeDeclare{.exchange = "x", .type = "direct", .no_wait = true});
+        nodes.run();
+        client.drop();
+        pass(100);
+    }
     void limit_queues(std::int64_t most) {
         nodes.node(1).begin(ChangeDefinitions{
             {PutLimits{false, "/", amqp::Table().add_long("max-queues", most)}}, {}});
@@ -244,6 +261,31 @@ TEST_P(PipelinedCloseTest, APurgeWaitsForTheDeletionOfAQueueWithDeadLetters) {
     end_script();
     client.expect<amqp::ConnectionCloseOk>();
     EXPECT_TRUE(rest("jobs").empty());
+}
+
+TEST_P(PipelinedCloseTest, TheAnswerToAnEarlierMethodDoesNotRepeatAConsumer) {
+    home.declare_queue(1, "other");
+    begin_with_stale_declaration();
+    // The consumer waits at node 0 behind the deletion.
+    nodes.hold_metadata(0, true);
+    client.send(1, amqp::QueueDelete{.queue = "other", .no_wait = true});
+    client.send(1, amqp::BasicConsume{.queue = "q", .no_wait = true});
+    exit_behind_change();
+    end_script();
+    pass(2000);
+    nodes.hold_metadata(0, false);
+    pass(1000);
+    EXPECT_EQ(rest(), numbers(0, 3));
+}
+
+TEST_P(PipelinedCloseTest, TheAnswerToAnEarlierMethodDoesNotRepeatAPurge) {
+    begin_with_stale_declaration();
+    client.send(1, amqp::QueuePurge{.queue = "q", .no_wait = true});
+    exit_behind_change();
+    home.publish(1, "", "q", "new");
+    pass(100);
+    end_script();
+    EXPECT_EQ(rest(), std::vector<Bytes>{"new"});
 }
 
 TEST_P(PipelinedCloseTest, AChangeThatIsOverdueFailsItsChannel) {
