@@ -1,21 +1,19 @@
 #include "broker/mqtt/session/flights.h"
 
 #include "broker/mqtt/mapping/message_mapping.h"
-#include "storage/crc32c.h"
+#include "protocol/base/fnv_hash.h"
 
 #include <algorithm>
 
 namespace lvt::broker::mqtt {
 
 std::uint64_t fingerprint_of(const Message& message) {
+    const std::uint64_t of_key = fnv1a(kFnvStart, message.routing_key());
     // An AMQP client can copy the ID to other messages, as a worker does with a job's headers.
     if (const std::uint64_t id = traits_of(message).unique_id)
-        return id ^ storage::crc32c(storage::crc32c(0, message.routing_key()), message.body());
-    // This is FNV-1a. Messages of QoS 1 that collide only swap their packet IDs.
-    std::uint64_t hash = 0xcbf29ce484222325;
-    for (const ByteView part : {ByteView(message.routing_key()), message.body().substr(0, 256)})
-        for (const char c : part) hash = (hash ^ static_cast<std::uint8_t>(c)) * 0x100000001b3;
-    return hash;
+        return id ^ fnv1a(of_key, message.body());
+    // Messages of QoS 1 that collide only swap their packet IDs.
+    return fnv1a(of_key, message.body().substr(0, 256));
 }
 
 namespace {

@@ -2,7 +2,7 @@
 
 #include "protocol/base/byte_reader.h"
 #include "protocol/base/byte_writer.h"
-#include "storage/crc32c.h"
+#include "protocol/base/fnv_hash.h"
 
 namespace lvt::broker::mqtt {
 namespace {
@@ -41,9 +41,8 @@ std::uint64_t PacketIdentities::of(const PublishPacket& packet) const {
     const std::uint64_t hash =
         scrambled(salt_ + (std::uint64_t{releases_of(packet.id)} << 16 | packet.id));
     // A device that has lost its own state may reuse an ID without having released it.
-    const std::uint64_t content =
-        std::uint64_t{storage::crc32c(0, packet.topic)} << 32 | storage::crc32c(0, packet.payload);
-    return (scrambled(scrambled(hash ^ content) + packet.payload.size()) >> 3 | 1) << 1;
+    const std::uint64_t with_content = fnv1a(fnv1a(hash, packet.topic), packet.payload);
+    return (scrambled(with_content + packet.payload.size()) >> 3 | 1) << 1;
 }
 
 void PacketIdentities::release(PacketId id) {

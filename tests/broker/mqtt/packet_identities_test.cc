@@ -1,5 +1,7 @@
 #include "broker/mqtt/session/packet_identities.h"
 
+#include "storage/crc32c.h"
+
 #include <gtest/gtest.h>
 
 #include <random>
@@ -38,6 +40,17 @@ TEST(PacketIdentities, DependOnEveryByteOfThePayload) {
         packet.payload = payload;
         ASSERT_TRUE(all.insert(identities.of(packet)).second) << at;
     }
+}
+
+TEST(PacketIdentities, DifferForRecordsThatEndWithTheirOwnChecksum) {
+    const auto identity_of = [](Bytes record) {
+        const std::uint32_t checksum = storage::crc32c(0, record);
+        for (int shift = 0; shift < 32; shift += 8) record += static_cast<char>(checksum >> shift);
+        PublishPacket packet = packet_with(1);
+        packet.payload = record;
+        return PacketIdentities(7).of(packet);
+    };
+    EXPECT_NE(identity_of("wind=04"), identity_of("wind=31"));
 }
 
 TEST(PacketIdentities, StaySmallForAClientThatCountsItsIdsUp) {
