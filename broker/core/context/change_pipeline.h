@@ -21,7 +21,7 @@ public:
     struct Rules {
         /// The client has not gone, so its next program has yet to start.
         bool awaits_close = false;
-        /// The pending proposals could reach a limit of queues or exchanges.
+        /// The pending proposals could reach a limit of queues, exchanges or memory.
         bool is_near_limit = false;
     };
 

@@ -45,11 +45,14 @@ void remember_deletions(CoreContext& core, const ChangeDefinitions& request) {
     }
 }
 
-/// Returns true if that many more queues or exchanges could reach a limit.
+/// Returns true if that many more queues or exchanges could reach a limit, or if the memory for
+/// definitions may have no room for the next one.
 bool is_near_limit(const CoreContext& core, const VirtualHost& vhost, std::size_t more) {
+    constexpr std::uint64_t kLargeDefinitionBytes = std::uint64_t{256} * 1024;
     const auto in_vhost = find_limit(core.topology.definitions(vhost.name()).limits, "max-queues");
     return (in_vhost && vhost.queues().size() + more >= *in_vhost) ||
-           could_reach_limit(core.topology, core.options.rules.limits, more);
+           could_reach_limit(core.topology, core.options.rules.limits, more) ||
+           core.pinned.check_definitions(kLargeDefinitionBytes).has_error();
 }
 
 }  // namespace
@@ -105,9 +108,11 @@ void ClusterChanges::open_pipelines(SessionState& session) const {
 bool ClusterChanges::wait_for_pipeline(ChannelState& channel) {
     const SessionState& session = *channel.session;
     if (session.closing || !session.vhost) return false;
+    // Each of the other nodes may have proposed as much as this one.
+    const std::size_t proposed = proposals_.pending().size() * (peers_.all().size() + 1);
     const ChangePipeline::Rules rules{
         .awaits_close = session.stats->awaits_close_ok,
-        .is_near_limit = is_near_limit(core_, *session.vhost, proposals_.pending().size())};
+        .is_near_limit = is_near_limit(core_, *session.vhost, proposed)};
     if (channel.pipeline->admit(channel.deferred.front(), *session.vhost, rules)) return false;
     await_earlier_changes(channel, {});
     return true;

@@ -129,7 +129,7 @@ TEST_P(PipelinedCloseTest, AClientThatGivesUpItsCloseDoesNotPurgeTheJobsOfTheNex
 }
 
 TEST_P(PipelinedCloseTest, APurgeDoesNotWaitForQueuesThatReplaceOthersFarFromTheLimit) {
-    limit_queues(100);
+    limit_queues(1000);
     begin_script();
     for (const Bytes& name : names) {
         client.send(
@@ -185,6 +185,32 @@ TEST_P(PipelinedCloseTest, DeclarationsKeepTheLimitOfQueues) {
     end_script();
     EXPECT_TRUE(exists("fits"));
     EXPECT_FALSE(exists("exceeds"));
+}
+
+TEST_P(PipelinedCloseTest, DeclarationsLeaveRoomForThoseOfOtherNodes) {
+    limit_queues(22 + 60);
+    begin_script();
+    for (const Bytes& name : numbers(100, 25)) client.send(1, declaration_of(name));
+    purge_and_close();
+    nodes.unstall_all();
+    pass(100);
+    EXPECT_FALSE(is_purged());
+    end_script();
+    EXPECT_TRUE(exists("124"));
+}
+
+TEST_P(PipelinedCloseTest, DeletionsMakeRoomForADeclarationInMemory) {
+    nodes.node(1).core().set_pinned_bytes_max(std::uint64_t{128} * 1024);
+    SimClient& filler = nodes.client(1);
+    for (const Bytes& name : numbers(100, 100)) filler.send(1, declaration_of(name));
+    pass(300);
+    ASSERT_EQ(filler.expect<amqp::ChannelClose>().reply_code, 406);
+    begin_script();
+    delete_all(false);
+    client.send(1, declaration_of("fits"));
+    purge_and_close();
+    end_script();
+    EXPECT_TRUE(exists("fits"));
 }
 
 TEST_P(PipelinedCloseTest, ADeletionMakesRoomForADeclarationAtTheLimit) {
