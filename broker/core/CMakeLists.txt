@@ -62,6 +62,7 @@ leveret_library(leveret_core CORE_HEADERS
         methods/access_gate.cc
         methods/acks.cc
         methods/basic_methods.cc
+        methods/basic_methods_modes.cc
         methods/logins.cc
         methods/publishing_tables.cc
         methods/renewal.cc

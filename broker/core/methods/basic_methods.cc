@@ -2,7 +2,6 @@
 
 #include "broker/core/api/tables.h"
 #include "broker/core/context/client_sizes.h"
-#include "broker/core/context/deprecation.h"
 #include "broker/core/context/message_counts.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/cluster_changes.h"
@@ -19,7 +18,6 @@
 #include "broker/core/message/reply_to.h"
 #include "broker/core/methods/queue_methods.h"
 #include "broker/core/methods/tracer.h"
-#include "broker/core/methods/transactions.h"
 #include "broker/core/remote/forwarded_sessions.h"
 #include "broker/core/remote/remote_queues.h"
 #include "broker/core/stream/streams.h"
@@ -80,77 +78,6 @@ Done check_not_stopped(const CoreContext& core, const Queue& queue) {
 }
 
 }  // namespace
-
-Done BasicMethods::run(ChannelState& channel, const amqp::ChannelFlow& method) {
-    if (!method.active && sessions_.is_forwarded(*channel.session))
-        return stop_deliveries(channel), Done();
-    if (!method.active) return AmqpError{ReplyCode::not_implemented, "active=false"};
-    sessions_.reply(channel, amqp::ChannelFlowOk{true});
-    return {};
-}
-
-Done BasicMethods::run(ChannelState& channel, const amqp::AccessRequest&) {
-    sessions_.reply(channel, amqp::AccessRequestOk{1});
-    return {};
-}
-
-Done BasicMethods::run(ChannelState& channel, const amqp::ConfirmSelect& method) {
-    if (channel.mode == ChannelMode::transaction) {
-        return basic_refused("cannot switch from tx to confirm mode");
-    }
-    channel.mode = ChannelMode::confirm;
-    if (!method.nowait) sessions_.reply(channel, amqp::ConfirmSelectOk{});
-    return {};
-}
-
-Done BasicMethods::run(ChannelState& channel, const amqp::TxSelect&) {
-    if (channel.mode == ChannelMode::confirm) {
-        return basic_refused("cannot switch from confirm to tx mode");
-    }
-    channel.mode = ChannelMode::transaction;
-    sessions_.reply(channel, amqp::TxSelectOk{});
-    return {};
-}
-
-Done BasicMethods::run(ChannelState& channel, const amqp::TxCommit&) {
-    if (channel.mode != ChannelMode::transaction) {
-        return basic_refused("channel is not transactional");
-    }
-    transactions_.commit(channel);
-    return {};
-}
-
-Done BasicMethods::run(ChannelState& channel, const amqp::TxRollback&) {
-    if (channel.mode != ChannelMode::transaction) {
-        return basic_refused("channel is not transactional");
-    }
-    channel.transaction = {};
-    sessions_.reply(channel, amqp::TxRollbackOk{});
-    return {};
-}
-
-Done BasicMethods::run(ChannelState& channel, const amqp::BasicQos& method) {
-    if (method.prefetch_size != 0) {
-        return AmqpError{
-            ReplyCode::not_implemented, fmt::format("prefetch_size!=0 ({})", method.prefetch_size)};
-    }
-    // If the feature is denied, the limit counts for each consumer, as in RabbitMQ.
-    const bool is_global =
-        method.global &&
-        (method.prefetch_count == 0 ||
-         use_deprecated(core_, *channel.session, DeprecatedFeature::global_qos, {}));
-    if (is_global) {
-        channel.credit.limit = method.prefetch_count;
-        consumers_.release(channel.credit, 0);
-    } else {
-        channel.prefetch = method.prefetch_count;
-    }
-    amqp::BasicQos applied = method;
-    applied.global = is_global;
-    if (channel.remote) remote_.qos(channel, applied);
-    sessions_.reply(channel, amqp::BasicQosOk{});
-    return {};
-}
 
 void BasicMethods::free_slot(ChannelState& channel, ConsumerSlot slot) {
     Consumer* const previous = channel.consumer(slot);
