@@ -267,6 +267,10 @@ private:
                 given.key,
                 expected,
                 rule.secret || given.hidden ? "..." : without_passwords(given.value));
+            // A mistake in the optional file leaves that file out, and closes no listeners.
+            const std::filesystem::path& optional = sources_.optional_file;
+            if (!optional.empty() && given.source.starts_with(optional.string() + ':'))
+                return Error{ErrorKind::invalid, std::move(fault)};
             return reject_value(draft_, key, std::move(fault));
         }
         if (given.value.size() > 1 && given.value.front() == '"' && given.value.back() == '"')

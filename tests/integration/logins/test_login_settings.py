@@ -97,6 +97,13 @@ class Settings(LoginCase):
         self.assertRegex(settings, r"are ignored: .*heartbeat")
         self.assertRegex(settings, r"mqtt.allow_anonymous = false")
 
+    def test_an_invalid_mqtt_value_in_advanced_config_closes_no_listeners(self):
+        self.write()
+        (self.directory / "advanced.config").write_text("[{rabbitmq_mqtt, [{prefetch, 100000}]}].")
+        settings = self.run_command("config").stdout
+        self.assertIn("advanced.config is left out", settings)
+        self.assertNotIn("stay closed", settings)
+
     def test_a_broken_advanced_config_with_only_the_chain_is_reported(self):
         self.write()
         (self.directory / "advanced.config").write_text("[{rabbit, [{auth_backends, [internal]},]")
