@@ -144,6 +144,7 @@ leveret_library(leveret_core CORE_HEADERS
         core_listing.cc
         core_observation.cc
         definitions/cluster_changes.cc
+        definitions/cluster_restart.cc
         definitions/cluster_state.cc
         definitions/default_queue_type.cc
         definitions/definition_check.cc

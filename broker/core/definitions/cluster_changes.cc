@@ -2,6 +2,7 @@
 
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
+#include "broker/core/definitions/cluster_restart.h"
 #include "broker/core/definitions/cluster_state.h"
 #include "broker/core/definitions/deletion_fence.h"
 #include "broker/core/delivery/queue_limits.h"
@@ -215,6 +216,8 @@ void ClusterChanges::apply_entry(const ClusterEntry& entry) {
         std::erase_if(request->commands, [this](const MetadataCommand& command) {
             return is_stale_migration(core_.topology, command);
         });
+        if (const auto start = track_start(core_.topology, entry, *request))
+            definitions_.change(*start, true);
         if (!is_if_empty) remember_deletions(core_, *request);
         if (proposal) request->user = proposal->user;
         core_.events.applies_own_proposal = own;

@@ -5,6 +5,7 @@
 #include "broker/core/context/client_limits.h"
 #include "broker/core/context/ignored_deduplication.h"
 #include "broker/core/context/sessions.h"
+#include "broker/core/definitions/cluster_restart.h"
 #include "broker/core/definitions/definition_check.h"
 #include "broker/core/definitions/definition_events.h"
 #include "broker/core/definitions/proposals.h"
@@ -207,12 +208,8 @@ void Definitions::carry_out(ForgetNode& command) {
 }
 
 void Definitions::carry_out(BeginRun& command) {
-    const auto& marks = core_.topology.applied().marks;
-    const bool went_on = std::ranges::any_of(command.alive, [&](const ClusterNode& one) {
-        const auto mark = marks.find(one.id);
-        return mark != marks.end() && mark->second.starts == one.starts;
-    });
-    if (went_on) return;
+    const auto serves = [this](const ClusterNode& one) { return has_begun(core_.topology, one); };
+    if (std::ranges::any_of(command.alive, serves)) return;
     std::vector<DeleteExchange> gone;
     for (const auto& [vhost_name, vhost] : core_.topology.vhosts()) {
         for (const auto& [name, exchange] : vhost->exchanges())

@@ -280,6 +280,36 @@ TEST(SharedTopology, ATransientExchangeLivesAsLongAsAnyNodeThatHadIt) {
     EXPECT_TRUE(has("passing"));
 }
 
+TEST(SharedTopology, ATransientExchangeEndsAlthoughAStartingNodeHasProposedAChange) {
+    for (const bool is_upgraded : {false, true}) {
+        Nodes nodes(3);
+        for (std::size_t i = 0; i < 3; ++i) nodes.begin_run(i, {});
+        if (is_upgraded) nodes.define(0, RaiseFeatureLevel{FeatureLevel::v0_5});
+        const auto declare_exchange = [&] {
+            SimClient& client = nodes.at(0).connect();
+            client.open_channel(1);
+            client.send(1, amqp::ExchangeDeclare{.exchange = "passing", .type = "fanout"});
+            nodes.settle();
+        };
+        const auto exists = [&] {
+            const VirtualHost& vhost = *nodes.at(2).core().topology().find_vhost("/");
+            return vhost.find_exchange("passing") != nullptr;
+        };
+        declare_exchange();
+        for (std::size_t i = 0; i < 3; ++i) nodes.crash(i);
+        for (std::size_t i = 0; i < 3; ++i) nodes.define(i, PutGlobalParameter{"early", "1"});
+        nodes.begin_run(0, {1, 2});
+        // Version 0.4.0 keeps the exchange, so its cluster must do the same.
+        EXPECT_EQ(exists(), !is_upgraded);
+        declare_exchange();
+        nodes.begin_run(1, {0, 2});
+        nodes.begin_run(2, {0, 1});
+        nodes.crash(0);
+        nodes.begin_run(0, {1});
+        EXPECT_TRUE(exists());
+    }
+}
+
 TEST(SharedTopology, AForgottenNodeTakesItsQueuesAlong) {
     Nodes nodes(3);
     SimClient& client = nodes.at(2).connect();
