@@ -22,8 +22,8 @@ constexpr Milliseconds kMethodTimeout{5000};
 /// that hangs is given up within twenty seconds, and the close awaits that node in any case.
 constexpr Milliseconds kStepTimeout{25'000};
 /// The commit of a client that has exited gets only this long, because the connection still holds
-/// its exclusive queues and deliveries when the program is started again. So does a script that
-/// declares a queue again, whose late removals would take the messages of the next program.
+/// its exclusive queues and deliveries when the program is started again. So does a declaration
+/// that waits for the deletion of its queue.
 constexpr Milliseconds kExitTimeout{250};
 constexpr Milliseconds kCloseCheckInterval{50};
 constexpr Milliseconds kSearchIntervalMax{1000};
@@ -78,20 +78,6 @@ bool has_uncommitted_acks(const ChannelState& channel) {
         if (has_acks && method_as<amqp::TxCommit>(command)) return true;
     }
     return false;
-}
-
-/// Returns true if the script of a client that has exited must await its replies, because it would
-/// otherwise delete a queue that it wants to keep. A conditional deletion prevents the wait, since
-/// its refusal would drop the publishes behind it.
-bool must_keep_order(const Topology& topology, const Peers& peers, const SessionState& session) {
-    bool declares_again = false;
-    for (const auto& [id, channel] : session.channels) {
-        if (has_auto_ack_get(*channel) || (channel->remote && channel->remote->awaits_guard()) ||
-            std::ranges::any_of(channel->deferred, is_conditional_deletion))
-            return false;
-        declares_again = declares_again || has_declaration_at_risk(topology, peers, *channel);
-    }
-    return declares_again;
 }
 
 /// Each step of a channel extends the deadline if the channel would lose commands at it.
@@ -181,22 +167,24 @@ bool LeaderWait::wait_with_commit(ChannelState& channel) {
 bool LeaderWait::has_pending_method(const SessionState& session) const {
     if (core_.stopping || session.closing || !peers_.reaches_majority()) return false;
     const bool has_exited = !session.stats->awaits_close_ok;
-    if (has_exited && core_.clustered() && must_keep_order(core_.topology, peers_, session))
-        return true;
-    bool commits = false;
+    bool needs_reply = false;
     bool gets = false;
     for (const auto& [id, channel] : session.channels) {
         // Once the client has gone, a late removal would take the messages of the next program.
         if (has_exited && std::ranges::any_of(channel->deferred, may_remove_messages)) return false;
         if (!has_exited && has_removal(core_.topology, *channel)) return true;
-        if (!has_exited && core_.clustered() && has_reset_at_risk(core_.topology, peers_, *channel))
-            return true;
+        const bool resets =
+            core_.clustered() && has_reset_at_risk(core_.topology, peers_, *channel);
+        if (!has_exited && resets) return true;
         if (core_.clustered() && has_guarded_removal(*channel)) return true;
-        commits = commits || has_uncommitted_acks(*channel);
+        // The refusal of a conditional deletion would drop the publishes of a client that has gone.
+        needs_reply = needs_reply ||
+                      (resets && channel->remote && !channel->remote->awaits_guard()) ||
+                      has_uncommitted_acks(*channel);
         gets = gets || has_auto_ack_get(*channel);
     }
     // During the wait, such a get would take a message that a closing client does not read.
-    return core_.clustered() && commits && !gets;
+    return core_.clustered() && needs_reply && !gets;
 }
 
 std::optional<Milliseconds> LeaderWait::next_close_deadline() const {
@@ -240,7 +228,7 @@ bool LeaderWait::wait_with_close(SessionState& session, CloseSession& command) {
         if (!channel->remote || !has_reset_at_risk(core_.topology, peers_, *channel)) continue;
         if (session.stats->awaits_close_ok) sessions_.deny_close(key_of(*channel), kRemovalInDoubt);
         if (has_uncommitted_acks(*channel)) drop_settles(*channel);
-        drop_overtaken_deletions(*channel);
+        drop_late_removals(core_.topology, *channel);
     }
     const auto publishes = [](const auto& one) {
         return one.second->server_awaited_until &&

@@ -19,18 +19,24 @@ std::optional<ByteView> asked_queue_name(const LaneCommand& command) {
     return std::nullopt;
 }
 
-bool could_overtake(
-    const Topology& topology, const Peers& peers, const ChannelState& channel, bool counts_purges) {
+/// Returns the queue whose deletion the channel has forwarded and awaits, or null.
+const QueueEntry* awaited_deletion(const Topology& topology, const ChannelState& channel) {
+    const RemoteChannel* const remote = channel.remote.get();
+    if (!remote || !remote->awaits<amqp::QueueDelete>()) return nullptr;
+    return topology.find_entry(remote->asked_queue);
+}
+
+}  // namespace
+
+bool has_reset_at_risk(const Topology& topology, const Peers& peers, const ChannelState& channel) {
     const VirtualHost* const vhost = channel.session->vhost;
     if (!vhost || channel.parked == ParkReason::alarm) return false;
     std::set<const RemoteNode*> asked_nodes;
     std::set<ByteView> deleted;
     std::set<ByteView> purged_late;
-    if (const RemoteChannel* const remote = channel.remote.get(); remote && remote->asked) {
-        asked_nodes.insert(remote->asked);
-        const QueueEntry* const queue = topology.find_entry(remote->asked_queue);
-        if (queue && remote->awaits<amqp::QueueDelete>()) deleted.insert(queue->name);
-    }
+    if (channel.remote && channel.remote->asked) asked_nodes.insert(channel.remote->asked);
+    if (const QueueEntry* const queue = awaited_deletion(topology, channel))
+        deleted.insert(queue->name);
     ByteView last_declared = channel.last_queue;
     for (const LaneCommand& command : channel.deferred) {
         if (const auto* const publish = std::get_if<Publish>(&command)) {
@@ -49,37 +55,28 @@ bool could_overtake(
         const QueueEntry* const queue = vhost->find_queue(name);
         if (!queue || queue->here) continue;
         const bool waits = !asked_nodes.insert(peers.reachable_home(*queue)).second;
-        if (counts_purges && waits && method_as<amqp::QueuePurge>(command))
-            purged_late.insert(name);
+        if (waits && method_as<amqp::QueuePurge>(command)) purged_late.insert(name);
         if (method_as<amqp::QueueDelete>(command)) deleted.insert(name);
     }
     return false;
 }
 
-}  // namespace
-
-bool has_reset_at_risk(const Topology& topology, const Peers& peers, const ChannelState& channel) {
-    return could_overtake(topology, peers, channel, true);
-}
-
-bool has_declaration_at_risk(
-    const Topology& topology, const Peers& peers, const ChannelState& channel) {
-    return could_overtake(topology, peers, channel, false);
-}
-
-void drop_overtaken_deletions(ChannelState& channel) {
-    std::set<ByteView> declared_later;
-    for (auto at = channel.deferred.end(); at != channel.deferred.begin();) {
-        --at;
-        const auto* const declaration = method_as<amqp::QueueDeclare>(*at);
-        if (declaration && !declaration->passive) declared_later.insert(declaration->queue);
-        const auto* const deletion = method_as<amqp::QueueDelete>(*at);
-        if (!deletion || !deletion->no_wait || is_conditional_deletion(*at) ||
-            !declared_later.contains(deletion->queue))
-            continue;
-        const QueueEntry* const queue = channel.session->vhost->find_queue(deletion->queue);
-        if (queue && !queue->here) at = channel.deferred.erase(at);
-    }
+void drop_late_removals(const Topology& topology, ChannelState& channel) {
+    std::set<const QueueEntry*> deleted{awaited_deletion(topology, channel)};
+    std::set<cluster::NodeId> overtaken_at;
+    std::erase_if(channel.deferred, [&](const LaneCommand& command) {
+        const std::optional<ByteView> name = asked_queue_name(command);
+        const QueueEntry* const queue = name ? channel.session->vhost->find_queue(*name) : nullptr;
+        if (!queue || queue->here) return false;
+        if (method_as<amqp::QueueDeclare>(command) && deleted.contains(queue))
+            overtaken_at.insert(queue->server);
+        const bool deletes = method_as<amqp::QueueDelete>(command) != nullptr;
+        if (deletes) deleted.insert(queue);
+        // A condition may guard the removals at other nodes.
+        if (is_conditional_deletion(command)) return false;
+        return (deletes || method_as<amqp::QueuePurge>(command)) &&
+               overtaken_at.contains(queue->server);
+    });
 }
 
 }  // namespace lvt::broker

@@ -11,11 +11,9 @@ namespace lvt::broker {
 /// method is answered first. A declaration can overtake its queue's deletion. A publish can
 /// overtake a purge that has to wait behind another method at the same node.
 bool has_reset_at_risk(const Topology& topology, const Peers& peers, const ChannelState& channel);
-/// Returns true only for the first of those two risks, which would leave the queue deleted.
-bool has_declaration_at_risk(
-    const Topology& topology, const Peers& peers, const ChannelState& channel);
-/// Drops each plain deletion with no-wait of a queue at another node that the channel declares
-/// again. If the channel cannot await its replies, such a queue would otherwise stay deleted.
-void drop_overtaken_deletions(ChannelState& channel);
+/// Prepares a channel that cannot await its replies. Once a declaration overtakes its queue's
+/// deletion, the later purges and plain deletions at that node are dropped. They would run late,
+/// and more queues would stay deleted.
+void drop_late_removals(const Topology& topology, ChannelState& channel);
 
 }  // namespace lvt::broker

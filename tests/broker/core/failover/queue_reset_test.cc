@@ -231,30 +231,26 @@ TEST_P(QueueResetTest, AClientThatExitsKeepsAQueueThatItDeclaresAgain) {
     expect_result();
 }
 
-TEST_P(QueueResetTest, AClientThatExitsKeepsAllQueuesOfAQuickReset) {
+TEST_P(QueueResetTest, TheResetOfAClientThatExitsTakesNoJobOfTheNextProgram) {
     pass(300);
     nodes.stall(2, 1);
-    for (const char* const queue : {"results", "work", "q"}) {
-        client.send(1, amqp::QueueDelete{.queue = queue, .no_wait = true});
-        client.send(1, amqp::QueueDeclare{.queue = queue, .durable = true, .no_wait = true});
-        client.publish(1, "", queue, "done");
-    }
+    client.send(1, amqp::QueueDelete{.queue = "results", .no_wait = true});
+    client.send(1, amqp::QueueDeclare{.queue = "results", .durable = true, .no_wait = true});
+    client.send(1, purge_of("q"));
     nodes.run();
     client.drop();
     pass(60);
-    nodes.unstall_all();
-    nodes.stall(0, 1);
+    home.publish(1, "", "q", "job");
     pass(60);
     nodes.unstall_all();
     pass(1000);
-    for (const char* const queue : {"results", "work", "q"})
-        EXPECT_EQ(rest(queue), std::vector<Bytes>{"done"}) << queue;
+    EXPECT_EQ(rest("q"), std::vector<Bytes>{"job"});
 }
 
-TEST_P(QueueResetTest, AResetThatCannotAwaitItsRepliesSkipsItsOtherDeletions) {
+TEST_P(QueueResetTest, AResetThatCannotAwaitItsRepliesSkipsItsLaterDeletionsAtThatNode) {
     pass(300);
-    nodes.stall(2, 1);
-    for (const char* const queue : {"results", "q"}) {
+    nodes.stall(1, 0);
+    for (const char* const queue : {"work", "q"}) {
         client.send(1, amqp::QueueDelete{.queue = queue, .no_wait = true});
         client.send(1, amqp::QueueDeclare{.queue = queue, .durable = true, .no_wait = true});
     }
