@@ -1,5 +1,6 @@
 #include "broker/core/context/change_pipeline.h"
 
+#include "broker/core/message/message_copy.h"
 #include "broker/core/topology/topology_errors.h"
 #include "broker/core/topology/virtual_host.h"
 
@@ -15,17 +16,51 @@ const M* without_reply(const LaneCommand& command) {
     return method && method->no_wait ? method : nullptr;
 }
 
+bool is_auto_delete(const VirtualHost& vhost, ByteView name) {
+    const Exchange* const exchange = vhost.find_exchange(name);
+    return exchange && exchange->auto_delete;
+}
+
+/// Dead letters are a route to other queues.
+bool has_dead_letters(const VirtualHost& vhost, ByteView name) {
+    const QueueEntry* const queue = vhost.find_queue(name);
+    return queue && queue->settings.dead_letter_exchange;
+}
+
 }  // namespace
 
-/// Returns nothing for a command that may depend on any change, such as a publish.
+std::optional<ChangePipeline::Method> ChangePipeline::describe_publish(
+    const Message& message, const VirtualHost& vhost) {
+    if (message.exchange().empty()) {
+        if (may_name_copies(message.properties()) || has_dead_letters(vhost, message.routing_key()))
+            return std::nullopt;
+        return Method{kNoEffect, kNoEffect, {Name{Kind::queue, message.routing_key()}}};
+    }
+    const Exchange* const exchange = vhost.find_exchange(message.exchange());
+    if (!exchange || exchange->auto_delete || exchange->alternate()) return std::nullopt;
+    return Method{kNoEffect, kBinds | kRemovesRoute, {Name{Kind::exchange, message.exchange()}}};
+}
+
+ChangePipeline::Method ChangePipeline::describe_binding(
+    std::vector<Name> names, const VirtualHost& vhost, Rules rules) {
+    const bool keeps_exchange = std::ranges::any_of(names, [&](const Name& name) {
+        return name.first == Kind::exchange && is_auto_delete(vhost, name.second);
+    });
+    return {
+        keeps_exchange ? kBinds | kKeepsExchange : kBinds,
+        keeps_exchange || rules.is_near_limit ? kRemoves : kUnbinds,
+        std::move(names)};
+}
+
+/// Returns nothing for a command that may depend on any change, such as a commit.
 std::optional<ChangePipeline::Method> ChangePipeline::describe(
     const LaneCommand& command, const VirtualHost& vhost, Rules rules) {
     const auto queue = [](ByteView name) { return Name{Kind::queue, without_line_ends(name)}; };
     const auto exchange = [](ByteView name) {
         return Name{Kind::exchange, without_line_ends(name)};
     };
-    // A removal can take an auto-delete exchange with it.
-    constexpr Effects kRemoves = kDeletesQueue | kRemovesRoute;
+    if (const auto* const publish = std::get_if<Publish>(&command); publish && !rules.awaits_close)
+        return describe_publish(*publish->message, vhost);
     const Effects changes_count = rules.is_near_limit ? kDeclares | kRemoves : kNoEffect;
     // A script may remove the routes to a queue so that the queue stays empty. Once its client has
     // gone, a late purge would take the messages of the next program, which is worse.
@@ -33,12 +68,11 @@ std::optional<ChangePipeline::Method> ChangePipeline::describe(
         return Method{kNoEffect, rules.awaits_close ? kRemovesRoute : kNoEffect, {queue(m->queue)}};
     if (const auto* const m = without_reply<amqp::QueueDelete>(command)) {
         const Name name = queue(m->queue);
-        // Dead letters are a route to other queues.
-        const QueueEntry* const entry = vhost.find_queue(name.second);
-        const Effects effect =
-            entry && entry->settings.dead_letter_exchange ? kRemovesRoute : kDeletesQueue;
-        // Another node may propose the deletion, which could then overtake a new binding.
-        if (!m->if_empty && !m->if_unused) return Method{effect, kBinds, {name}, true};
+        const Effects effect = has_dead_letters(vhost, name.second) ? kRemovesRoute : kDeletesQueue;
+        // Another node may propose the deletion, which could then overtake a new binding. The
+        // failure of that binding matters only to a client that awaits its close.
+        const Effects overtakes = rules.awaits_close ? kBinds : kKeepsExchange;
+        if (!m->if_empty && !m->if_unused) return Method{effect, overtakes, {name}, true};
         // The client can still learn that the deletion has failed.
         if (rules.awaits_close) return std::nullopt;
         return Method{effect, kBinds | kRemovesRoute, {name}, true};
@@ -48,18 +82,19 @@ std::optional<ChangePipeline::Method> ChangePipeline::describe(
         return Method{kDeclares, changes_count, {queue(m->queue)}, true};
     if (const auto* const m = without_reply<amqp::ExchangeDeclare>(command)) {
         const Name name = exchange(m->exchange);
-        const Exchange* const old = vhost.find_exchange(name.second);
-        const Effects deletes_old = old && old->auto_delete ? kRemoves : kNoEffect;
+        const Effects deletes_old = is_auto_delete(vhost, name.second) ? kRemoves : kNoEffect;
         return Method{kDeclares, changes_count | deletes_old, {name}, true};
     }
     if (const auto* const m = without_reply<amqp::QueueBind>(command))
-        return Method{kBinds, kRemoves, {queue(m->queue), exchange(m->exchange)}};
+        return describe_binding({queue(m->queue), exchange(m->exchange)}, vhost, rules);
     if (const auto* const m = without_reply<amqp::ExchangeBind>(command))
-        return Method{kBinds, kRemoves, {exchange(m->destination), exchange(m->source)}};
-    if (const auto* const m = without_reply<amqp::ExchangeUnbind>(command))
-        return Method{kRemovesRoute, kBinds, {exchange(m->destination), exchange(m->source)}};
+        return describe_binding({exchange(m->destination), exchange(m->source)}, vhost, rules);
+    if (const auto* const m = without_reply<amqp::ExchangeUnbind>(command)) {
+        return Method{
+            kRemovesRoute | kUnbinds, kBinds, {exchange(m->destination), exchange(m->source)}};
+    }
     if (const auto* const m = without_reply<amqp::ExchangeDelete>(command); m && !m->if_unused)
-        return Method{kRemovesRoute, kBinds, {exchange(m->exchange)}, true};
+        return Method{kRemovesRoute, kKeepsExchange, {exchange(m->exchange)}, true};
     return std::nullopt;
 }
 

@@ -40,6 +40,10 @@ private:
     static constexpr Effects kBinds = 2;
     static constexpr Effects kDeletesQueue = 4;
     static constexpr Effects kRemovesRoute = 8;
+    /// A new binding keeps an auto-delete exchange, which a removal could otherwise take with it.
+    static constexpr Effects kKeepsExchange = 16;
+    static constexpr Effects kUnbinds = 32;
+    static constexpr Effects kRemoves = kDeletesQueue | kRemovesRoute;
 
     enum class Kind : std::uint8_t { queue, exchange };
     using Name = std::pair<Kind, Bytes>;
@@ -54,6 +58,8 @@ private:
     };
     static std::optional<Method> describe(
         const LaneCommand& command, const VirtualHost& vhost, Rules rules);
+    static std::optional<Method> describe_publish(const Message& message, const VirtualHost& vhost);
+    static Method describe_binding(std::vector<Name> names, const VirtualHost& vhost, Rules rules);
 
     std::optional<Method> admitted_;
     Effects pending_effects_ = kNoEffect;

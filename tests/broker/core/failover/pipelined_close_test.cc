@@ -36,6 +36,16 @@ protected:
         nodes.hold_metadata(1, false);
         pass(1000);
     }
+    /// Ends the script with a purge and an exit. The job of the next program must survive that purge.
+    void expect_purge_at_exit() {
+        purge_and_close();
+        client.drop();
+        pass(100);
+        nodes.client(1).publish(1, "", "jobs", "new");
+        pass(100);
+        end_script();
+        EXPECT_EQ(rest("jobs"), std::vector<Bytes>{"new"});
+    }
     void delete_all(bool if_empty) {
         for (const Bytes& name : names)
             client.send(1, amqp::QueueDelete{.queue = name, .if_empty = if_empty, .no_wait = true});
@@ -118,13 +128,7 @@ TEST_P(PipelinedCloseTest, APurgeDoesNotWaitForNewDefinitions) {
 TEST_P(PipelinedCloseTest, AClientThatGivesUpItsCloseDoesNotPurgeTheJobsOfTheNextProgram) {
     begin_script();
     delete_all(true);
-    purge_and_close();
-    client.drop();
-    pass(100);
-    nodes.client(1).publish(1, "", "jobs", "new");
-    pass(100);
-    end_script();
-    EXPECT_EQ(rest("jobs"), std::vector<Bytes>{"new"});
+    expect_purge_at_exit();
     EXPECT_FALSE(exists(names.back()));
 }
 
@@ -152,13 +156,30 @@ TEST_P(PipelinedCloseTest, ThePurgeOfAClientThatHasGoneDoesNotWaitForTheRemovalO
         1, amqp::ExchangeDeclare{.exchange = "x", .type = "fanout"});
     begin_script();
     client.send(1, amqp::ExchangeDelete{.exchange = "x", .no_wait = true});
-    purge_and_close();
-    client.drop();
-    pass(100);
-    nodes.client(1).publish(1, "", "jobs", "new");
-    pass(100);
-    end_script();
-    EXPECT_EQ(rest("jobs"), std::vector<Bytes>{"new"});
+    expect_purge_at_exit();
+}
+
+TEST_P(PipelinedCloseTest, ThePurgeOfAClientThatHasGoneDoesNotWaitBehindUnrelatedBindings) {
+    begin_script();
+    for (const Bytes& name : names) {
+        client.send(
+            1,
+            amqp::QueueBind{
+                .queue = "jobs", .exchange = "amq.direct", .routing_key = name, .no_wait = true});
+        client.send(1, amqp::QueueDelete{.queue = name, .no_wait = true});
+    }
+    expect_purge_at_exit();
+    EXPECT_FALSE(exists(names.back()));
+}
+
+TEST_P(PipelinedCloseTest, ThePurgeOfAClientThatHasGoneDoesNotWaitBehindUnrelatedPublishes) {
+    begin_script();
+    for (const Bytes& name : names) {
+        client.send(1, amqp::QueueDelete{.queue = name, .no_wait = true});
+        client.publish(1, "", "jobs", "stale");
+        client.publish(1, "amq.topic", name, "deleted");
+    }
+    expect_purge_at_exit();
 }
 
 TEST_P(PipelinedCloseTest, AScriptThatIsLongerThanThePipelineEnds) {
@@ -387,7 +408,11 @@ private:
     void bind() {
         client_.send(1, amqp::QueueBind{.queue = queue(), .exchange = exchange(), .no_wait = true});
     }
-    void publish() { client_.publish(1, exchange(), "", std::to_string(++published_)); }
+    void publish() {
+        const Bytes body = std::to_string(++published_);
+        if (chance(3)) return client_.publish(1, "", queue(), body);
+        client_.publish(1, exchange(), "", body);
+    }
     template <class M>
     void link_exchanges() {
         client_.send(1, M{.destination = exchanges_[1], .source = exchanges_[0], .no_wait = true});
