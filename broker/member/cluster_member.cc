@@ -1,6 +1,7 @@
 #include "broker/member/cluster_member.h"
 
 #include "broker/config/host/data_dir.h"
+#include "broker/core/definitions/cluster_restart.h"
 #include "broker/core/definitions/lost_queues.h"
 #include "broker/core/topology/topology.h"
 #include "broker/node/set_aside.h"
@@ -9,6 +10,7 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 
 namespace lvt::broker {
 
@@ -158,8 +160,11 @@ void ClusterMember::add_group_hooks(ClusterHooks& hooks) {
             founding_.on_leading(members);
         });
     };
-    hooks.on_caught_up = [this](std::vector<ClusterNode> alive) {
-        call_core([this, alive = std::move(alive)](Core& core, Time now) {
+    hooks.on_caught_up = [this](std::vector<ClusterNode> alive, bool is_final) {
+        call_core([this, alive = std::move(alive), is_final](Core& core, Time now) {
+            // A member that has not been heard yet may have served the exchanges all along.
+            if (!is_final && !ended_exchanges(core.topology(), alive).empty()) return;
+            if (std::exchange(has_begun_run_, true)) return;
             core.on_joined(now);
             begin_run(alive);
         });

@@ -102,6 +102,7 @@ private:
     Milliseconds next_handover_{0};
     /// Counts the entries of StorageFindings::rolled_back that the guard has been given.
     std::size_t rollbacks_seen_ = 0;
+    bool has_begun_run_ = false;
     bool has_joined_ = false;
     bool clock_is_set_ = false;
     std::atomic<bool> rejoins_{false};

@@ -168,6 +168,7 @@ private:
     std::optional<cluster::Proposals> proposals_;
     bool leading_ = false;
     bool caught_up_ = false;
+    bool told_caught_up_early_ = false;
     bool told_caught_up_ = false;
     std::uint64_t streams_by_ms_ = 0;
     bool alone_ = false;

@@ -107,8 +107,10 @@ struct ClusterHooks {
         on_stream_begun;
     std::function<void(cluster::NodeId peer, std::uint64_t stream, bool gone)> on_stream_ended;
     std::function<void(cluster::NodeId peer, std::uint64_t stream, SharedBytes batch)> on_batch;
-    /// Once: the node is a member, and has been told all that was agreed on before. Others that are alive, as far as those know whom it hears.
-    std::function<void(std::vector<ClusterNode> alive)> on_caught_up;
+    /// The node is a member, and has been told all that was agreed on before. `alive` are the nodes
+    /// that it hears, or that one of those hears. If it does not hear all members yet, a second call
+    /// follows when it does, or after a few seconds. Only the last call has `is_final`.
+    std::function<void(std::vector<ClusterNode> alive, bool is_final)> on_caught_up;
     /// On the leader, when a majority loses a process and every second after that.
     std::function<void(std::vector<ClusterNode> lost)> on_members_lost;
     /// Once, also where it was removed before the start: the node is no member any more.

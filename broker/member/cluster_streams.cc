@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 
 namespace lvt::broker {
 
@@ -75,9 +76,11 @@ void ClusterServer::Node::tell_caught_up() {
     std::vector<ClusterNode> others = alive();
     // The group may be quicker than the greetings by which nodes hear of each other.
     const bool hears_most = 2 * (others.size() + 1) > membership_->members().size();
-    if (!hears_most && now_ms() < streams_by_ms_) return;
-    told_caught_up_ = true;
-    hooks_.on_caught_up(std::move(others));
+    const auto hears = [this](cluster::NodeId id) { return is_there(id); };
+    told_caught_up_ =
+        now_ms() >= streams_by_ms_ || std::ranges::all_of(membership_->members(), hears);
+    if (told_caught_up_ || (hears_most && !std::exchange(told_caught_up_early_, true)))
+        hooks_.on_caught_up(std::move(others), told_caught_up_);
 }
 
 std::vector<ClusterNode> ClusterServer::Node::alive() const {

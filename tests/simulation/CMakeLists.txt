@@ -14,6 +14,7 @@ leveret_test(node_simulation_test
         platform/platform.cc
         platform/system_calls.cc
         repair_test.cc
+        restart_test.cc
         stomp_client.cc
     LIBRARIES leveret_app leveret_client leveret_member leveret_stomp_codec
     SEEDED

@@ -10,12 +10,25 @@ Bytes starting_name(cluster::NodeId node) {
     return Bytes("\0starting\0", 10) + std::to_string(node.value());
 }
 
-}  // namespace
-
+/// A process can propose changes before it serves clients, for example to take a shard over.
 bool has_begun(const Topology& topology, ClusterNode process) {
     const auto mark = topology.applied().marks.find(process.id);
     return mark != topology.applied().marks.end() && mark->second.starts == process.starts &&
            !topology.global_parameters().contains(starting_name(process.id));
+}
+
+}  // namespace
+
+std::vector<DeleteExchange> ended_exchanges(
+    const Topology& topology, const std::vector<ClusterNode>& alive) {
+    if (std::ranges::any_of(alive, [&](ClusterNode one) { return has_begun(topology, one); }))
+        return {};
+    std::vector<DeleteExchange> ended;
+    for (const auto& [vhost_name, vhost] : topology.vhosts()) {
+        for (const auto& [name, exchange] : vhost->exchanges())
+            if (!exchange->durable) ended.push_back({vhost_name, name});
+    }
+    return ended;
 }
 
 std::optional<MetadataCommand> track_start(

@@ -6,14 +6,15 @@
 #include "broker/core/topology/topology.h"
 
 #include <optional>
+#include <vector>
 
 namespace lvt::broker {
 
-/// Returns true if the process had begun to serve clients by the last applied entry. A process can
-/// propose changes before that, for example to take a shard over.
-bool has_begun(const Topology& topology, ClusterNode process);
+/// Returns all non-durable exchanges, unless one of the `alive` processes has begun to serve clients.
+std::vector<DeleteExchange> ended_exchanges(
+    const Topology& topology, const std::vector<ClusterNode>& alive);
 
-/// Returns the change that keeps has_begun() current, if `entry` with its `request` needs one.
+/// Returns the change that records whether a process has begun to serve, if `entry` needs one.
 std::optional<MetadataCommand> track_start(
     const Topology& topology, const ClusterEntry& entry, const ChangeDefinitions& request);
 

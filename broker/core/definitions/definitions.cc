@@ -208,14 +208,7 @@ void Definitions::carry_out(ForgetNode& command) {
 }
 
 void Definitions::carry_out(BeginRun& command) {
-    const auto serves = [this](const ClusterNode& one) { return has_begun(core_.topology, one); };
-    if (std::ranges::any_of(command.alive, serves)) return;
-    std::vector<DeleteExchange> gone;
-    for (const auto& [vhost_name, vhost] : core_.topology.vhosts()) {
-        for (const auto& [name, exchange] : vhost->exchanges())
-            if (!exchange->durable) gone.push_back({vhost_name, name});
-    }
-    for (DeleteExchange& one : gone) carry_out(one);
+    for (DeleteExchange& one : ended_exchanges(core_.topology, command.alive)) carry_out(one);
 }
 
 void Definitions::carry_out(DeleteBinding& command) {
