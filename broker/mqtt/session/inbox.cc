@@ -3,6 +3,7 @@
 #include "broker/core/api/tables.h"
 #include "broker/mqtt/codec.h"
 #include "broker/mqtt/mapping/names.h"
+#include "protocol/base/fnv_hash.h"
 
 #include <algorithm>
 
@@ -33,7 +34,8 @@ Inbox::Extras& Inbox::extras() {
 }
 
 void Inbox::restore(const StoredSession& stored) {
-    for (const PacketId id : stored.incoming) extras().received.insert(id);
+    for (const StoredPublish& one : stored.incoming)
+        extras().received[one.id] = {.content = one.content, .is_restored = true};
     if (!stored.identities) return;
     extras().identities = stored.identities;
     extras().stores_identities = true;
@@ -91,12 +93,12 @@ void Inbox::accept(const PublishPacket& packet, ShortView key) {
         if (packet.qos == 1) then(Step::puback, packet.id);
         return;
     }
-    std::set<PacketId>& received = extras().received;
+    const auto& received = extras().received;
     if (context_.version == Version::v5 && received.size() >= kReceiveMax &&
         !received.contains(packet.id))
         return context_.fail(Reason::receive_maximum_exceeded, "too many publishes await PUBREL");
     if (context_.is_stored && !prepare_identities(packet, key)) return;
-    const bool is_new = received.insert(packet.id).second;
+    const bool is_new = receive(packet);
     if (is_new) publish(packet, key, true);
     // In a cluster, two publishes share no commit.
     if (context_.is_stored && context_.host.is_clustered()) return then(Step::record, packet.id);
@@ -104,11 +106,28 @@ void Inbox::accept(const PublishPacket& packet, ShortView key) {
     then(Step::pubrec, packet.id);
 }
 
+bool Inbox::receive(const PublishPacket& packet) {
+    const std::uint64_t content =
+        context_.is_stored ? fnv1a(fnv1a(kFnvStart, packet.topic), packet.payload) : 0;
+    const auto [at, is_new] = extras().received.try_emplace(packet.id, Received{content});
+    Received& open = at->second;
+    // A device that has restarted without its state uses the open ID for another message.
+    const bool is_reused =
+        std::exchange(open.is_restored, false) && open.content != 0 && open.content != content;
+    if (is_reused) open.content = content;
+    return is_new || is_reused;
+}
+
+MessagePtr Inbox::incoming_entry(PacketId id) {
+    return context_.entry(
+        StoredSession::incoming_key(id),
+        StoredSession::incoming_value(extras().received.at(id).content));
+}
+
 /// A single node writes the ID in the message's commit. It must not store the ID of a rejected
 /// message, because after a crash the client's repeat would pass for a duplicate.
 void Inbox::record_with_message(const PublishPacket& packet) {
-    MessagePtr entry =
-        context_.entry(StoredSession::incoming_key(packet.id), StoredSession::kMarker);
+    MessagePtr entry = incoming_entry(packet.id);
     awaited_.push_back({++last_seqno_, entry.get()});
     Publish write{context_.core.id(), kPublishChannel, false, last_seqno_, std::move(entry)};
     write.depends_on = packet.retain ? 2 : 1;
@@ -242,7 +261,6 @@ void Inbox::answer(const Awaited& one, Reason reason) {
     PacketType type = one.step == Step::puback ? PacketType::puback : PacketType::pubcomp;
     if (one.step == Step::record || one.step == Step::pubrec) {
         type = PacketType::pubrec;
-        const Bytes key = StoredSession::incoming_key(one.id);
         // The message is accepted, and its ID may be stored. A reason code would free that ID for
         // another message, which would then pass for a duplicate.
         if (reason == kRejected && one.step == Step::pubrec && context_.is_stored &&
@@ -255,7 +273,7 @@ void Inbox::answer(const Awaited& one, Reason reason) {
             extras().received.erase(one.id);
             if (context_.is_stored) forget_rejected(one.id);
         } else if (one.step == Step::record && is_open) {
-            submit(context_.entry(key, StoredSession::kMarker), true);
+            submit(incoming_entry(one.id), true);
             awaited_.back() = {last_seqno_, nullptr, one.id, Step::pubrec, reason};
             return;
         }

@@ -7,6 +7,7 @@
 #include "broker/mqtt/session/subscriptions.h"
 #include "protocol/base/ring.h"
 
+#include <map>
 #include <set>
 
 namespace lvt::broker::mqtt {
@@ -74,11 +75,17 @@ private:
         Reason reason = Reason::success;
         bool is_done = false;
     };
+    /// A publish of QoS 2 that waits for PUBREL.
+    struct Received {
+        /// It has the meaning of StoredPublish::content, and is 0 in a clean session.
+        std::uint64_t content = 0;
+        /// An earlier connection sent it, so the device may have lost its own state since.
+        bool is_restored = false;
+    };
     /// A connection has these only once it uses them.
     struct Extras {
         std::map<std::uint16_t, Bytes> aliases;
-        /// These publishes of QoS 2 wait for PUBREL.
-        std::set<PacketId> received;
+        std::map<PacketId, Received> received;
         std::set<Bytes, std::less<>> permitted_keys;
         /// Only a persistent session has these. A single node stores them only after a rejection.
         std::optional<PacketIdentities> identities;
@@ -89,6 +96,10 @@ private:
     bool resolve_alias(PublishPacket& packet);
     void check_permission(const PublishPacket& packet, ShortView key);
     void accept(const PublishPacket& packet, ShortView key);
+    /// Remembers a publish of QoS 2 until its PUBREL. Returns false if it repeats an open one.
+    bool receive(const PublishPacket& packet);
+    /// Returns the stored entry of a publish that waits for PUBREL.
+    MessagePtr incoming_entry(PacketId id);
     /// Returns false if the packet waits until new identities are stored.
     bool prepare_identities(const PublishPacket& packet, ShortView key);
     Bytes identities_value();

@@ -24,6 +24,12 @@ Bytes StoredSession::encode(ByteView filter, const SubscriptionOptions& options)
     return out.append(filter);
 }
 
+Bytes StoredSession::incoming_value(std::uint64_t content) {
+    Bytes out(kMarker);
+    ByteWriter(out).u64(content);
+    return out;
+}
+
 Bytes StoredSession::encode(std::span<const StoredDelivery> deliveries) {
     Bytes out(kMarker);
     ByteWriter writer(out);
@@ -73,7 +79,8 @@ void StoredSession::add(ByteView key, ByteView properties, ByteView value) {
             if (in.ok()) reads.push_back(std::move(one));
         }
     } else if (key.starts_with("in.")) {
-        if (const auto id = parse_number<PacketId>(key.substr(3))) incoming.push_back(*id);
+        if (const auto id = parse_number<PacketId>(key.substr(3)))
+            incoming.push_back({*id, in.rest().empty() ? 0 : in.u64()});
     } else if (key.starts_with("out.") || key == kUnacknowledgedKey) {
         while (in.ok() && !in.rest().empty()) {
             const PacketId id = in.u16();

@@ -18,6 +18,13 @@ struct StoredDelivery {
     std::uint64_t fingerprint = 0;
 };
 
+/// A client's publish of QoS 2 that waits for PUBREL.
+struct StoredPublish {
+    PacketId id = 0;
+    /// This is a hash of the topic and the payload. It is 0 in an entry of version 0.4.0.
+    std::uint64_t content = 0;
+};
+
 /// The retained messages of a subscription that the client has not completed.
 struct StoredRead {
     Bytes filter;
@@ -44,6 +51,7 @@ struct StoredSession {
     static Bytes incoming_key(PacketId id);
     static Bytes outgoing_key(PacketId id);
     static Bytes encode(ByteView filter, const SubscriptionOptions& options);
+    static Bytes incoming_value(std::uint64_t content);
     static Bytes encode(std::span<const StoredDelivery> deliveries);
     static Bytes encode(std::span<const StoredRead> reads);
 
@@ -56,8 +64,7 @@ struct StoredSession {
     std::vector<Bytes> spellings;
     std::optional<PacketIdentities> identities;
     std::vector<std::pair<Bytes, SubscriptionOptions>> subscriptions;
-    /// These publishes of QoS 2 wait for PUBREL.
-    std::vector<PacketId> incoming;
+    std::vector<StoredPublish> incoming;
     std::vector<StoredDelivery> outgoing;
     std::vector<StoredRead> reads;
 };

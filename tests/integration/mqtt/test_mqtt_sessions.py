@@ -159,9 +159,9 @@ class ExactlyOnce(MqttCase):
         self.reader = self.client("reader", properties=LASTING)
         self.reader.subscribe({"t": 1})
 
-    def send(self, present=False):
+    def send(self, present=False, payload="once"):
         writer = self.client("w", level=4, clean=False, present=present)
-        writer.send(writer.publish_bytes(Message("t", "once", 2, False, 9)))
+        writer.send(writer.publish_bytes(Message("t", payload, 2, False, 9)))
         return writer
 
     def received(self):
@@ -246,6 +246,16 @@ class ExactlyOnce(MqttCase):
         channel.confirm_delivery()
         channel.basic_publish("amq.topic", "t", body, properties)
         self.assertEqual([b"once"] * 3, self.received())
+
+    def test_a_device_that_has_lost_its_state_can_reuse_an_open_packet_id(self):
+        self.send(payload="before").expect(wire.PUBREC)
+        self.send(present=True, payload="after").expect(wire.PUBREC)
+        writer = self.send(present=True, payload="after")
+        writer.expect(wire.PUBREC)
+        # Within one connection, the ID alone makes a packet a repeat.
+        writer.send(writer.publish_bytes(Message("t", "repeat", 2, False, 9)))
+        writer.expect(wire.PUBREC)
+        self.assertEqual([b"before", b"after"], self.received())
 
     def test_a_message_with_a_copied_id_is_not_taken_for_a_released_one(self):
         channel = self.connect().channel()
