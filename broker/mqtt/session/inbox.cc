@@ -16,6 +16,10 @@ constexpr std::size_t kPermittedKeysMax = 256;
 /// times as many.
 constexpr std::size_t kIdentityRunsMax = 128;
 
+std::uint64_t content_hash(const PublishPacket& packet) {
+    return fnv1a(fnv1a(kFnvStart + packet.topic.size(), packet.topic), packet.payload);
+}
+
 }  // namespace
 
 KeptPublish::KeptPublish(const PublishPacket& from)
@@ -107,15 +111,16 @@ void Inbox::accept(const PublishPacket& packet, ShortView key) {
 }
 
 bool Inbox::receive(const PublishPacket& packet) {
-    const std::uint64_t content =
-        context_.is_stored ? fnv1a(fnv1a(kFnvStart, packet.topic), packet.payload) : 0;
+    const std::uint64_t content = context_.is_stored ? content_hash(packet) : 0;
     const auto [at, is_new] = extras().received.try_emplace(packet.id, Received{content});
     Received& open = at->second;
     // A device that has restarted without its state uses the open ID for another message.
     const bool is_reused =
         std::exchange(open.is_restored, false) && open.content != 0 && open.content != content;
-    if (is_reused) open.content = content;
-    return is_new || is_reused;
+    if (!is_reused) return is_new;
+    open.content = content;
+    release_identity(packet.id);
+    return true;
 }
 
 MessagePtr Inbox::incoming_entry(PacketId id) {
@@ -163,12 +168,16 @@ void Inbox::store_identities(bool is_confirmed) {
         submit(context_.entry(StoredSession::kIdentitiesKey, identities_value()), is_confirmed);
 }
 
-void Inbox::on_release(PacketId id) {
-    // An earlier connection may have erased the ID without storing its release.
+void Inbox::release_identity(PacketId id) {
     if (std::optional<PacketIdentities>& identities = extras().identities) {
         identities->release(id);
         store_identities(true);
     }
+}
+
+void Inbox::on_release(PacketId id) {
+    // An earlier connection may have erased the ID without storing its release.
+    release_identity(id);
     if (extras().received.erase(id) == 0)
         return then(Step::pubcomp, id, Reason::packet_id_not_found);
     if (context_.is_stored) submit(context_.entry(StoredSession::incoming_key(id), {}), true);

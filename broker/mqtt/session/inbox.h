@@ -104,6 +104,7 @@ private:
     bool prepare_identities(const PublishPacket& packet, ShortView key);
     Bytes identities_value();
     void store_identities(bool is_confirmed);
+    void release_identity(PacketId id);
     void forget_rejected(PacketId id);
     /// Rejects the packets that have repeated a rejected one, and still wait for their answers.
     void reject_repeats(PacketId id);

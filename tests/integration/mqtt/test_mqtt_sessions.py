@@ -255,7 +255,8 @@ class ExactlyOnce(MqttCase):
         # Within one connection, the ID alone makes a packet a repeat.
         writer.send(writer.publish_bytes(Message("t", "repeat", 2, False, 9)))
         writer.expect(wire.PUBREC)
-        self.assertEqual([b"before", b"after"], self.received())
+        self.send(present=True, payload="before").expect(wire.PUBREC)
+        self.assertEqual([b"before", b"after", b"before"], self.received())
 
     def test_a_message_with_a_copied_id_is_not_taken_for_a_released_one(self):
         channel = self.connect().channel()
