@@ -40,9 +40,9 @@ ClusterMember::ClusterMember(NodeParts& node, std::unique_ptr<ClusterServer> ser
 }
 
 Result<void> ClusterMember::recover() {
-    const ClusterNode self = server_->node();
+    self_ = server_->node();
     node_.budgets.store.is_replica = true;
-    core_.set_node(self);
+    core_.set_node(self_);
     const Result<storage::Lsn> recovered = node_.recover();
     if (recovered.has_error()) return recovered.error();
     if (!core_.topology().vhosts().empty() && !server_->may_hold_definitions())
@@ -51,7 +51,7 @@ Result<void> ClusterMember::recover() {
             "cluster.listener: this node has definitions of its own, and only a blank one can join "
             "others (without a peer discovery backend it founds a cluster that others can join)"};
     LVT_TRY(server_->restore(core_.take_group_log(), core_.topology().applied().index));
-    guard_ = std::make_unique<ReplicaGuard>(self.id, self.starts, recovered->value());
+    guard_ = std::make_unique<ReplicaGuard>(self_.id, self_.starts, recovered->value());
     core_.hold_message_clock();
     core_.hold_shards();
     storage::StoreEvents events = thread_.store_events();
@@ -113,6 +113,10 @@ void ClusterMember::on_tick() {
 
 bool ClusterMember::may_open() {
     if (!has_joined_ || !core_.topology().applied().seeded) return false;
+    // Without a majority, BeginRun stays pending, and would delete exchanges under the clients.
+    std::vector<ClusterNode> running = met_at_start_;
+    running.push_back(self_);
+    if (!ended_exchanges(core_.topology(), running).empty()) return false;
     if (!clock_is_set_) check_message_clock();
     return !check_data();
 }
@@ -162,11 +166,8 @@ void ClusterMember::add_group_hooks(ClusterHooks& hooks) {
     };
     hooks.on_caught_up = [this](std::vector<ClusterNode> alive, bool is_final) {
         call_core([this, alive = std::move(alive), is_final](Core& core, Time now) {
-            // A member that has not been heard yet may have served the exchanges all along.
-            if (!is_final && !ended_exchanges(core.topology(), alive).empty()) return;
-            if (std::exchange(has_begun_run_, true)) return;
-            core.on_joined(now);
-            begin_run(alive);
+            if (!std::exchange(is_caught_up_, true)) core.on_joined(now);
+            if (!has_begun_run_) begin_run(alive, is_final);
         });
     };
     hooks.on_members_lost = [this](std::vector<ClusterNode> lost) {
@@ -204,9 +205,18 @@ void ClusterMember::add_stream_hooks(ClusterHooks& hooks) {
 }
 
 /// Clients wait until the cluster has removed what this node's previous process left behind.
-void ClusterMember::begin_run(std::vector<ClusterNode> alive) {
+void ClusterMember::begin_run(const std::vector<ClusterNode>& alive, bool is_final) {
+    met_at_start_.insert(met_at_start_.end(), alive.begin(), alive.end());
+    // A member that has not been heard yet may have served the exchanges all along.
+    if (!is_final && core_.topology().supports(FeatureLevel::v0_5) &&
+        !ended_exchanges(core_.topology(), met_at_start_).empty()) {
+        // This entry lets another node begin the run for this process, in case it then stalls.
+        thread_.administer(ChangeDefinitions{}, [](const AdminReply&) {});
+        return;
+    }
+    has_begun_run_ = true;
     ChangeDefinitions begin;
-    begin.commands.push_back(BeginRun{std::move(alive)});
+    begin.commands.push_back(BeginRun{met_at_start_});
     // The reply follows all earlier proposals. Without a majority it comes at once.
     thread_.administer(std::move(begin), [this](const AdminReply&) {
         has_joined_ = true;

@@ -69,7 +69,7 @@ private:
     void call_core(std::function<void(Core&, Time)> action);
     /// Does the same at once. Only the core's thread may call it, between two turns.
     void run_turn(const std::function<void(Core&, Time)>& action);
-    void begin_run(std::vector<ClusterNode> alive);
+    void begin_run(const std::vector<ClusterNode>& alive, bool is_final);
     void forget_removed_nodes(const std::vector<cluster::NodeId>& members);
     void on_question(cluster::Question question, std::function<void(cluster::Answer)> respond);
     void on_tick();
@@ -102,6 +102,10 @@ private:
     Milliseconds next_handover_{0};
     /// Counts the entries of StorageFindings::rolled_back that the guard has been given.
     std::size_t rollbacks_seen_ = 0;
+    ClusterNode self_;
+    /// These processes of other nodes were alive while this one started.
+    std::vector<ClusterNode> met_at_start_;
+    bool is_caught_up_ = false;
     bool has_begun_run_ = false;
     bool has_joined_ = false;
     bool clock_is_set_ = false;

@@ -13,12 +13,15 @@ bool has_exchange(const Node& node) {
     return node.topology().find_vhost("/")->find_exchange("news") != nullptr;
 }
 
+void declare_exchange(const Node& node) {
+    const PutExchange exchange{"/", "news", "fanout", false, false, false, {}};
+    node.parts().thread->administer(ChangeDefinitions{{exchange}, {}}, [](const AdminReply&) {});
+}
+
 void form_with_exchange(Cluster& cluster) {
     for (int count = 0; count < 3; ++count) cluster.add_node();
     cluster.form();
-    const PutExchange exchange{"/", "news", "fanout", false, false, false, {}};
-    cluster.any_node().parts().thread->administer(
-        ChangeDefinitions{{exchange}, {}}, [](const AdminReply&) {});
+    declare_exchange(cluster.any_node());
     cluster.await([&] { return cluster.all_nodes(has_exchange); }, "an exchange is declared");
 }
 
@@ -57,6 +60,42 @@ TEST(RestartSimulation, ARestartOfAllEndsTheExchanges) {
         await_open_nodes(cluster);
         for (const Node& node : cluster.nodes)
             require(!node.is_running() || !has_exchange(node), "the exchange ends");
+    });
+}
+
+/// Kills all nodes, and starts the first two. Returns while they wait for the third.
+void restart_two_of_three(Cluster& cluster) {
+    cluster.nodes[2].kill();
+    restart_others(cluster, cluster.nodes[2]);
+    cluster.await([&] { return !cluster.nodes[0].status().leader.empty(); }, "a leader is known");
+    cluster.pass(Milliseconds(1500));
+    require(!cluster.nodes[0].is_open(), "a node waits for the third");
+}
+
+TEST(RestartSimulation, ANodeThatHangsInItsStartLeavesNewExchangesAlone) {
+    play_seeds(storage::seeds(5), [](Cluster& cluster) {
+        form_with_exchange(cluster);
+        restart_two_of_three(cluster);
+        cluster.nodes[0].host.paused_until = cluster.platform.now + Milliseconds(30'000);
+        cluster.nodes[1].kill();
+        for (const std::size_t other : {1U, 2U}) cluster.nodes[other].start();
+        cluster.await([&] { return cluster.nodes[1].is_open(); }, "two nodes serve");
+        declare_exchange(cluster.nodes[1]);
+        await_open_nodes(cluster);
+        require(cluster.all_nodes(has_exchange), "the new exchange stays");
+    });
+}
+
+TEST(RestartSimulation, ANodeDoesNotOpenWithExchangesThatItWillDelete) {
+    play_seeds(storage::seeds(5), [](Cluster& cluster) {
+        form_with_exchange(cluster);
+        restart_two_of_three(cluster);
+        cluster.nodes[1].kill();
+        cluster.pass(Milliseconds(20'000));
+        require(!cluster.nodes[0].is_open(), "the node stays closed");
+        cluster.nodes[1].start();
+        await_open_nodes(cluster);
+        require(!has_exchange(cluster.nodes[0]), "the exchange ends");
     });
 }
 

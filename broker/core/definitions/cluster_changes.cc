@@ -216,13 +216,13 @@ void ClusterChanges::apply_entry(const ClusterEntry& entry) {
         std::erase_if(request->commands, [this](const MetadataCommand& command) {
             return is_stale_migration(core_.topology, command);
         });
-        if (const auto start = track_start(core_.topology, entry, *request))
-            definitions_.change(*start, true);
+        const std::vector<MetadataCommand> tracking = track_start(core_.topology, entry, *request);
         if (!is_if_empty) remember_deletions(core_, *request);
         if (proposal) request->user = proposal->user;
         core_.events.applies_own_proposal = own;
         outcome = definitions_.define_all(*request, client);
         core_.events.applies_own_proposal = false;
+        for (const MetadataCommand& change : tracking) definitions_.change(change, true);
     } else {
         // A later version wrote the entry. All nodes of this version skip it alike.
         core_.log.log(LogLevel::error, "cluster: {}", request.error().message);

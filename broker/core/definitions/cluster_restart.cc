@@ -5,9 +5,16 @@
 namespace lvt::broker {
 namespace {
 
-/// This hidden global parameter exists from the first entry of a process until its BeginRun.
+/// A hidden global parameter with this prefix and the node's ID exists from the first entry of a
+/// process until the next BeginRun of any node.
+constexpr ByteView kStartingPrefix{"\0starting\0", 10};
+
 Bytes starting_name(cluster::NodeId node) {
-    return Bytes("\0starting\0", 10) + std::to_string(node.value());
+    return Bytes(kStartingPrefix) + std::to_string(node.value());
+}
+
+bool is_begin_run(const MetadataCommand& command) {
+    return std::holds_alternative<BeginRun>(command);
 }
 
 /// A process can propose changes before it serves clients, for example to take a shard over.
@@ -31,16 +38,21 @@ std::vector<DeleteExchange> ended_exchanges(
     return ended;
 }
 
-std::optional<MetadataCommand> track_start(
-    const Topology& topology, const ClusterEntry& entry, const ChangeDefinitions& request) {
+std::vector<MetadataCommand> track_start(
+    const Topology& topology, const ClusterEntry& entry, ChangeDefinitions& request) {
     // Members of older versions count any entry as the beginning, and all must decide alike.
-    if (!topology.supports(FeatureLevel::v0_5)) return std::nullopt;
-    const bool begins = std::ranges::any_of(request.commands, [](const MetadataCommand& command) {
-        return std::holds_alternative<BeginRun>(command);
-    });
-    if (begins) return DeleteGlobalParameter{starting_name(entry.origin)};
-    if (entry.number == 1) return PutGlobalParameter{starting_name(entry.origin), "true"};
-    return std::nullopt;
+    if (!topology.supports(FeatureLevel::v0_5)) return {};
+    if (std::ranges::none_of(request.commands, is_begin_run)) {
+        if (entry.number != 1) return {};
+        return {PutGlobalParameter{starting_name(entry.origin), "true"}};
+    }
+    // Another node has begun the run since this process started, so its own view is outdated.
+    if (has_begun(topology, {entry.origin, entry.starts}))
+        std::erase_if(request.commands, is_begin_run);
+    std::vector<MetadataCommand> changes;
+    for (const auto& [name, value] : topology.global_parameters())
+        if (name.starts_with(kStartingPrefix)) changes.emplace_back(DeleteGlobalParameter{name});
+    return changes;
 }
 
 }  // namespace lvt::broker

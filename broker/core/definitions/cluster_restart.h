@@ -5,7 +5,6 @@
 #include "broker/core/api/cluster_entry.h"
 #include "broker/core/topology/topology.h"
 
-#include <optional>
 #include <vector>
 
 namespace lvt::broker {
@@ -14,8 +13,9 @@ namespace lvt::broker {
 std::vector<DeleteExchange> ended_exchanges(
     const Topology& topology, const std::vector<ClusterNode>& alive);
 
-/// Returns the change that records whether a process has begun to serve, if `entry` needs one.
-std::optional<MetadataCommand> track_start(
-    const Topology& topology, const ClusterEntry& entry, const ChangeDefinitions& request);
+/// Removes an outdated BeginRun from the entry's `request`. Returns the changes that record which
+/// processes have begun to serve. They must be applied after the request.
+std::vector<MetadataCommand> track_start(
+    const Topology& topology, const ClusterEntry& entry, ChangeDefinitions& request);
 
 }  // namespace lvt::broker
