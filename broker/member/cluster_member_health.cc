@@ -214,6 +214,8 @@ void ClusterMember::describe(NodeFacts& facts) const {
     }
     replacement_->add_problems(facts.storage_problems);
     facts.cannot_serve = cluster_obstacle(server_->status(), core_.topology());
+    if (facts.cannot_serve.empty() && !has_begun_run_)
+        facts.cannot_serve = "this node is starting, and waits for the other members";
 }
 
 }  // namespace lvt::broker

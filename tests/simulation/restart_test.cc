@@ -70,6 +70,9 @@ void restart_two_of_three(Cluster& cluster) {
     cluster.await([&] { return !cluster.nodes[0].status().leader.empty(); }, "a leader is known");
     cluster.pass(Milliseconds(1500));
     require(!cluster.nodes[0].is_open(), "a node waits for the third");
+    NodeFacts facts;
+    cluster.nodes[0].parts().member->describe(facts);
+    require(facts.cannot_serve.starts_with("this node is starting"), "its health checks fail");
 }
 
 TEST(RestartSimulation, ANodeThatHangsInItsStartLeavesNewExchangesAlone) {
