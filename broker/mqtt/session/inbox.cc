@@ -114,9 +114,10 @@ bool Inbox::receive(const PublishPacket& packet) {
     const std::uint64_t content = context_.is_stored ? content_hash(packet) : 0;
     const auto [at, is_new] = extras().received.try_emplace(packet.id, Received{content});
     Received& open = at->second;
-    // A device that has restarted without its state uses the open ID for another message.
-    const bool is_reused =
-        std::exchange(open.is_restored, false) && open.content != 0 && open.content != content;
+    // A device that has restarted without its state uses the open ID for another message. A packet
+    // with the DUP flag is always a repeat, because a program may have reused the payload's buffer.
+    const bool is_reused = std::exchange(open.is_restored, false) && !packet.duplicate &&
+                           open.content != 0 && open.content != content;
     if (!is_reused) return is_new;
     open.content = content;
     release_identity(packet.id);

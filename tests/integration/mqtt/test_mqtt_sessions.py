@@ -258,6 +258,15 @@ class ExactlyOnce(MqttCase):
         self.send(present=True, payload="before").expect(wire.PUBREC)
         self.assertEqual([b"before", b"after", b"before"], self.received())
 
+    def test_a_packet_with_the_dup_flag_is_a_repeat_even_if_its_payload_has_changed(self):
+        self.send(payload="sent").expect(wire.PUBREC)
+        writer = self.client("w", level=4, clean=False, present=True)
+        packet = bytearray(writer.publish_bytes(Message("t", "reused buffer", 2, False, 9)))
+        packet[0] |= 0x08
+        writer.send(bytes(packet))
+        writer.expect(wire.PUBREC)
+        self.assertEqual([b"sent"], self.received())
+
     def test_a_message_with_a_copied_id_is_not_taken_for_a_released_one(self):
         channel = self.connect().channel()
         channel.confirm_delivery()
