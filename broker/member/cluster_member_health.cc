@@ -24,13 +24,15 @@ bool keeps_replicated_queue(const Topology& topology) {
 }
 
 /// Returns why the cluster keeps this node from serving its clients, or an empty string.
-std::string cluster_obstacle(const ClusterStatus& cluster, const Topology& topology) {
+std::string cluster_obstacle(
+    const ClusterStatus& cluster, const Topology& topology, bool has_begun_run) {
     if (cluster.removed) return "this node was removed from its cluster";
     if (cluster.cluster_id.empty()) return "this node has not joined a cluster yet";
     if (cluster.leader.empty())
         return "this node does not reach a majority of its cluster, or the cluster's leader";
     if (reaches_no_queue_leader(topology))
         return "this node does not reach the leader of any replicated queue";
+    if (!has_begun_run) return "this node is starting, and waits for the other members";
     return {};
 }
 
@@ -213,9 +215,7 @@ void ClusterMember::describe(NodeFacts& facts) const {
             guard_->damage());
     }
     replacement_->add_problems(facts.storage_problems);
-    facts.cannot_serve = cluster_obstacle(server_->status(), core_.topology());
-    if (facts.cannot_serve.empty() && !has_begun_run_)
-        facts.cannot_serve = "this node is starting, and waits for the other members";
+    facts.cannot_serve = cluster_obstacle(server_->status(), core_.topology(), has_begun_run_);
 }
 
 }  // namespace lvt::broker
