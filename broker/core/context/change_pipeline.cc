@@ -1,6 +1,6 @@
 #include "broker/core/context/change_pipeline.h"
 
-#include "broker/core/message/message_copy.h"
+#include "broker/core/context/sessions.h"
 #include "broker/core/topology/topology_errors.h"
 #include "broker/core/topology/virtual_host.h"
 
@@ -27,19 +27,12 @@ bool has_dead_letters(const VirtualHost& vhost, ByteView name) {
     return queue && queue->settings.dead_letter_exchange;
 }
 
-}  // namespace
-
-std::optional<ChangePipeline::Method> ChangePipeline::describe_publish(
-    const Message& message, const VirtualHost& vhost) {
-    if (message.exchange().empty()) {
-        if (may_name_copies(message.properties()) || has_dead_letters(vhost, message.routing_key()))
-            return std::nullopt;
-        return Method{kNoEffect, kNoEffect, {Name{Kind::queue, message.routing_key()}}};
-    }
-    const Exchange* const exchange = vhost.find_exchange(message.exchange());
-    if (!exchange || exchange->auto_delete || exchange->alternate()) return std::nullopt;
-    return Method{kNoEffect, kBinds | kRemovesRoute, {Name{Kind::exchange, message.exchange()}}};
+bool may_add_definition(const LaneCommand& command) {
+    return method_as<amqp::QueueDeclare>(command) || method_as<amqp::ExchangeDeclare>(command) ||
+           method_as<amqp::QueueBind>(command) || method_as<amqp::ExchangeBind>(command);
 }
+
+}  // namespace
 
 ChangePipeline::Method ChangePipeline::describe_binding(
     std::vector<Name> names, const VirtualHost& vhost, Rules rules) {
@@ -52,30 +45,24 @@ ChangePipeline::Method ChangePipeline::describe_binding(
         std::move(names)};
 }
 
-/// Returns nothing for a command that may depend on any change, such as a commit.
+/// Returns nothing for a command that may depend on any change, such as a publish or a commit.
 std::optional<ChangePipeline::Method> ChangePipeline::describe(
     const LaneCommand& command, const VirtualHost& vhost, Rules rules) {
     const auto queue = [](ByteView name) { return Name{Kind::queue, without_line_ends(name)}; };
     const auto exchange = [](ByteView name) {
         return Name{Kind::exchange, without_line_ends(name)};
     };
-    if (const auto* const publish = std::get_if<Publish>(&command); publish && !rules.awaits_close)
-        return describe_publish(*publish->message, vhost);
     const Effects changes_count = rules.is_near_limit ? kDeclares | kRemoves : kNoEffect;
-    // A script may remove the routes to a queue so that the queue stays empty. Once its client has
-    // gone, a late purge would take the messages of the next program, which is worse.
+    // A script may remove the routes to a queue so that the queue stays empty.
     if (const auto* const m = without_reply<amqp::QueuePurge>(command))
-        return Method{kNoEffect, rules.awaits_close ? kRemovesRoute : kNoEffect, {queue(m->queue)}};
+        return Method{kNoEffect, kRemovesRoute, {queue(m->queue)}};
     if (const auto* const m = without_reply<amqp::QueueDelete>(command)) {
+        // The client can still learn that the deletion has failed.
+        if (m->if_empty || m->if_unused) return std::nullopt;
         const Name name = queue(m->queue);
         const Effects effect = has_dead_letters(vhost, name.second) ? kRemovesRoute : kDeletesQueue;
-        // Another node may propose the deletion, which could then overtake a new binding. The
-        // failure of that binding matters only to a client that awaits its close.
-        const Effects overtakes = rules.awaits_close ? kBinds : kKeepsExchange;
-        if (!m->if_empty && !m->if_unused) return Method{effect, overtakes, {name}, true};
-        // The client can still learn that the deletion has failed.
-        if (rules.awaits_close) return std::nullopt;
-        return Method{effect, kBinds | kRemovesRoute, {name}, true};
+        // Another node may propose the deletion, which could then overtake a new binding.
+        return Method{effect, kBinds, {name}, true};
     }
     // A script may use an exclusive queue as a lock.
     if (const auto* const m = without_reply<amqp::QueueDeclare>(command); m && !m->exclusive)
@@ -98,14 +85,31 @@ std::optional<ChangePipeline::Method> ChangePipeline::describe(
     return std::nullopt;
 }
 
-bool ChangePipeline::admit(const LaneCommand& command, const VirtualHost& vhost, Rules rules) {
+bool ChangePipeline::leads_to_removal(const std::list<LaneCommand>& script) {
+    if (may_remove_messages(script.front())) {
+        has_removal_.reset();
+        return true;
+    }
+    if (!has_removal_) has_removal_ = std::ranges::any_of(script, may_remove_messages);
+    return *has_removal_;
+}
+
+bool ChangePipeline::admit(
+    const std::list<LaneCommand>& script, const VirtualHost& vhost, Rules rules) {
+    const LaneCommand& command = script.front();
+    // Once the client has gone, a late removal would take the messages of the next program.
+    if (!rules.awaits_close && leads_to_removal(script) &&
+        !(rules.is_near_limit && may_add_definition(command))) {
+        admitted_ = Method{kHurried, kNoEffect, {}};
+        return true;
+    }
     admitted_ = describe(command, vhost, rules);
     // The empty name stands for a new queue, or for the one that was declared last.
     if (admitted_ && std::ranges::any_of(admitted_->names, &Bytes::empty, &Name::second))
         admitted_.reset();
     if (!admitted_) return pending_effects_ == kNoEffect;
     const auto is_pending = [this](const Name& name) { return pending_names_.contains(name); };
-    return (admitted_->depends_on & pending_effects_) == 0 &&
+    return ((admitted_->depends_on | kHurried) & pending_effects_) == 0 &&
            std::ranges::none_of(admitted_->names, is_pending);
 }
 

@@ -6,6 +6,7 @@
 #include "broker/core/api/command.h"
 
 #include <cstdint>
+#include <list>
 #include <optional>
 #include <set>
 #include <utility>
@@ -17,7 +18,7 @@ class VirtualHost;
 
 class ChangePipeline {
 public:
-    /// These circumstances make more methods depend on each other.
+    /// These circumstances decide which commands wait.
     struct Rules {
         /// The client has not gone, so its next program has yet to start.
         bool awaits_close = false;
@@ -25,8 +26,10 @@ public:
         bool is_near_limit = false;
     };
 
-    /// Returns true if the command, which is to run next, cannot depend on a pending change.
-    bool admit(const LaneCommand& command, const VirtualHost& vhost, Rules rules);
+    /// Returns true if the first command of the script is to run now. That is so if it cannot depend
+    /// on a pending change, or if it is hurried: its client has gone, and a removal has yet to run.
+    bool admit(const std::list<LaneCommand>& script, const VirtualHost& vhost, Rules rules);
+    bool is_admitted_hurried() const { return admitted_ && admitted_->effect == kHurried; }
     /// Adds the change that the admitted command proposes. Returns false if it must be awaited.
     bool add_admitted();
     /// Forgets the pending changes, because the channel awaits a later one.
@@ -43,6 +46,8 @@ private:
     /// A new binding keeps an auto-delete exchange, which a removal could otherwise take with it.
     static constexpr Effects kKeepsExchange = 16;
     static constexpr Effects kUnbinds = 32;
+    /// The effects of a hurried change are not examined, so every other command waits for it.
+    static constexpr Effects kHurried = 64;
     static constexpr Effects kRemoves = kDeletesQueue | kRemovesRoute;
 
     enum class Kind : std::uint8_t { queue, exchange };
@@ -58,9 +63,11 @@ private:
     };
     static std::optional<Method> describe(
         const LaneCommand& command, const VirtualHost& vhost, Rules rules);
-    static std::optional<Method> describe_publish(const Message& message, const VirtualHost& vhost);
     static Method describe_binding(std::vector<Name> names, const VirtualHost& vhost, Rules rules);
+    bool leads_to_removal(const std::list<LaneCommand>& script);
 
+    /// This result holds until the next removal, so that a long script is searched only once.
+    std::optional<bool> has_removal_;
     std::optional<Method> admitted_;
     Effects pending_effects_ = kNoEffect;
     std::set<Name> pending_names_;

@@ -114,7 +114,7 @@ bool ClusterChanges::wait_for_pipeline(ChannelState& channel) {
     const ChangePipeline::Rules rules{
         .awaits_close = session.stats->awaits_close_ok,
         .is_near_limit = is_near_limit(core_, *session.vhost, proposed)};
-    if (channel.pipeline->admit(channel.deferred.front(), *session.vhost, rules)) return false;
+    if (channel.pipeline->admit(channel.deferred, *session.vhost, rules)) return false;
     await_earlier_changes(channel, {});
     return true;
 }
@@ -374,7 +374,7 @@ void ClusterChanges::propose_for(
 
 /// A node's proposals apply in order, so an empty one ends after all earlier ones.
 void ClusterChanges::await_earlier_changes(ChannelState& channel, Proposal::Client client) {
-    if (channel.pipeline) channel.pipeline->clear();
+    if (channel.pipeline && !channel.pipeline->is_admitted_hurried()) channel.pipeline->clear();
     propose_for(channel, ChangeDefinitions{}, std::move(client));
 }
 

@@ -40,7 +40,8 @@ public:
     void propose_for(ChannelState& channel, MetadataCommand command, Proposal::Client client);
     void propose_for(
         ChannelState& channel, const ChangeDefinitions& request, Proposal::Client client);
-    /// Pauses the channel until all that this node has proposed so far is applied.
+    /// Pauses the channel until all that this node has proposed so far is applied, unless its
+    /// ChangePipeline hurries the current command.
     void await_earlier_changes(ChannelState& channel, Proposal::Client client);
     /// Makes the change that the method M needs: at once on a single node, and through the metadata
     /// group in a cluster. Then `answer(ChannelState&)` replies to the client. An error from it

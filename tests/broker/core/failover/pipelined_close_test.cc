@@ -182,6 +182,30 @@ TEST_P(PipelinedCloseTest, ThePurgeOfAClientThatHasGoneDoesNotWaitBehindUnrelate
     expect_purge_at_exit();
 }
 
+TEST_P(PipelinedCloseTest, ThePurgeOfAClientThatHasGoneDoesNotWaitBehindResetsOfOtherQueues) {
+    begin_script();
+    for (const Bytes& name : names) {
+        client.send(1, amqp::QueueDelete{.queue = name, .no_wait = true});
+        client.send(1, declaration_of(name));
+        client.publish(1, "", name, "seed");
+    }
+    client.send(1, amqp::QueueDeclare{.queue = "lock", .exclusive = true, .no_wait = true});
+    expect_purge_at_exit();
+    EXPECT_FALSE(exists("lock"));
+}
+
+TEST_P(PipelinedCloseTest, AClientThatHasGoneKeepsTheLimitOfQueues) {
+    limit_queues(23);
+    begin_script();
+    for (const char* const name : {"fits", "exceeds"}) client.send(1, declaration_of(name));
+    purge_and_close();
+    client.drop();
+    pass(100);
+    end_script();
+    EXPECT_TRUE(exists("fits"));
+    EXPECT_FALSE(exists("exceeds"));
+}
+
 TEST_P(PipelinedCloseTest, AScriptThatIsLongerThanThePipelineEnds) {
     begin_script();
     for (const Bytes& key : numbers(0, 600)) {
@@ -372,9 +396,11 @@ TEST_P(PipelinedCloseTest, AnOutageLeavesOneDeletionInDoubtIfAScriptHasOnlyChang
 class RandomScript {
 public:
     enum class End : std::uint8_t { stays, closes, exits };
+    static constexpr int kSteps = 8;
 
-    RandomScript(SimClusterOptions options, std::uint64_t seed)
-        : nodes_(std::move(options)), random_(seed) {}
+    /// Only the first `removing_steps` steps of the script may be removals.
+    RandomScript(SimClusterOptions options, std::uint64_t seed, int removing_steps)
+        : nodes_(std::move(options)), random_(seed), removing_steps_(removing_steps) {}
 
     /// Returns the definitions and messages that the script leaves.
     Bytes run(End end) {
@@ -386,7 +412,7 @@ public:
         nodes_.advance(Milliseconds{300});
         nodes_.stall(0, 1);
         client_.send(1, amqp::QueuePurge{.queue = "elsewhere", .no_wait = true});
-        for (int step = 0; step < 8; ++step) send_any();
+        for (int step = 0; step < kSteps; ++step) send_any(step < removing_steps_);
         if (end == End::closes) client_.send(0, amqp::ConnectionClose{});
         nodes_.run();
         if (end == End::exits) client_.drop();
@@ -417,8 +443,8 @@ private:
     void link_exchanges() {
         client_.send(1, M{.destination = exchanges_[1], .source = exchanges_[0], .no_wait = true});
     }
-    void send_any() {
-        switch (random_() % 10) {
+    void send_any(bool may_remove) {
+        switch (random_() % (may_remove ? 10 : 5)) {
             case 0:
                 return client_.send(1, declaration_of(queue()));
             case 1:
@@ -428,7 +454,7 @@ private:
             case 3:
                 return link_exchanges<amqp::ExchangeBind>();
             case 4:
-                return link_exchanges<amqp::ExchangeUnbind>();
+                return publish();
             case 5:
                 return client_.send(
                     1, amqp::QueuePurge{.queue = chance(4) ? Bytes() : queue(), .no_wait = true});
@@ -438,7 +464,7 @@ private:
                     amqp::ExchangeDelete{
                         .exchange = exchange(), .if_unused = chance(4), .no_wait = true});
             case 7:
-                return publish();
+                return link_exchanges<amqp::ExchangeUnbind>();
             default:
                 return client_.send(
                     1, amqp::QueueDelete{.queue = queue(), .if_empty = chance(4), .no_wait = true});
@@ -467,20 +493,29 @@ private:
     SimCluster nodes_;
     SimClient& client_ = nodes_.client(1);
     std::mt19937_64 random_;
+    int removing_steps_;
     int published_ = 0;
 };
 
-TEST(PipelinedClose, LeavesWhatTheScriptWouldLeaveIfItsClientStayed) {
+void expect_result_of_staying(RandomScript::End end, int removing_steps) {
     SimClusterOptions options;
     options.nodes = 3;
     options.shards = options.exact_timers = true;
     options.core.replicate = Replicate::durable;
     for (const std::uint64_t seed : storage::seeds(300)) {
         SCOPED_TRACE("LEVERET_SEED=" + std::to_string(seed));
-        const Bytes expected = RandomScript(options, seed).run(RandomScript::End::stays);
-        ASSERT_EQ(RandomScript(options, seed).run(RandomScript::End::closes), expected);
-        ASSERT_EQ(RandomScript(options, seed).run(RandomScript::End::exits), expected);
+        ASSERT_EQ(
+            RandomScript(options, seed, removing_steps).run(end),
+            RandomScript(options, seed, removing_steps).run(RandomScript::End::stays));
     }
+}
+
+TEST(PipelinedClose, LeavesWhatTheScriptWouldLeaveIfItsClientStayed) {
+    expect_result_of_staying(RandomScript::End::closes, RandomScript::kSteps);
+}
+
+TEST(PipelinedClose, RunsTheCommandsBehindTheLastRemovalInOrderIfTheClientHasGone) {
+    expect_result_of_staying(RandomScript::End::exits, 1);
 }
 
 }  // namespace
