@@ -1,6 +1,6 @@
 #include "broker/core/context/change_pipeline.h"
 
-#include "broker/core/context/sessions.h"
+#include "broker/core/context/removals.h"
 #include "broker/core/topology/topology_errors.h"
 #include "broker/core/topology/virtual_host.h"
 

@@ -3,6 +3,7 @@
 #include "broker/core/api/tables.h"
 #include "broker/core/context/access_waits.h"
 #include "broker/core/context/client_sizes.h"
+#include "broker/core/context/removals.h"
 #include "broker/core/context/session_events.h"
 
 #include <algorithm>
@@ -49,17 +50,6 @@ void note_dropped_will(SessionState& session, const LaneCommand& dropped) {
 
 using amqp::AmqpError;
 using amqp::ReplyCode;
-
-bool is_conditional_deletion(const LaneCommand& command) {
-    const auto* const deletion = method_as<amqp::QueueDelete>(command);
-    return deletion && (deletion->if_empty || deletion->if_unused);
-}
-
-bool may_remove_messages(const LaneCommand& command) {
-    return method_as<amqp::QueueDelete>(command) || method_as<amqp::QueuePurge>(command) ||
-           method_as<amqp::QueueUnbind>(command) || method_as<amqp::ExchangeDelete>(command) ||
-           method_as<amqp::ExchangeUnbind>(command) || std::holds_alternative<Consume>(command);
-}
 
 bool awaits_only_close(const SessionState& session) {
     return session.leaving_since && session.stats->awaits_close_ok && !session.closing;

@@ -22,10 +22,6 @@ inline constexpr const char* kNotDeleted = "a queue was not deleted";
 inline constexpr const char* kNotPurged = "a queue may not have been purged";
 inline constexpr const char* kRemovalInDoubt = "a purge or deletion may have run too late";
 
-bool is_conditional_deletion(const LaneCommand& command);
-/// Returns true for a deletion, purge or unbind, and for a new consumer, whose end would delete an
-/// auto-delete queue.
-bool may_remove_messages(const LaneCommand& command);
 /// Returns true if the client awaits only close-ok. It would miss the error of a method with
 /// no-wait, so the publishes and acks behind that method must still run.
 bool awaits_only_close(const SessionState& session);

@@ -142,7 +142,8 @@ void SessionMethods::perform(LaneIndex lane, CloseSession& command) {
     if (session->waits_for_turn) return yield(std::move(command));
     if (changes_.wait_with_close(*session, command)) return;
     // A script that has only changes runs them one by one, so an outage leaves just one in doubt.
-    changes_.open_pipelines(*session);
+    // A wait for a leader keeps that order, because the close is late in any case.
+    if (!leader_wait_.has_waiting_publish(*session)) changes_.open_pipelines(*session);
     if (leader_wait_.wait_with_close(*session, command)) return;
     if (core_.client_work.is_over()) return yield(std::move(command));
     core_.client_work.add_end();

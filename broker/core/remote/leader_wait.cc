@@ -1,6 +1,7 @@
 #include "broker/core/remote/leader_wait.h"
 
 #include "broker/core/context/peers.h"
+#include "broker/core/context/removals.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/remote/forwarded_sessions.h"
 #include "broker/core/remote/publish_retries.h"
@@ -219,6 +220,16 @@ void LeaderWait::resume_closes() {
         [this] { sessions_.resume_closes(ParkReason::queue, &ParkedClose::is_late); });
 }
 
+bool LeaderWait::has_waiting_publish(const SessionState& session) const {
+    const auto publishes = [](const auto& one) {
+        return one.second->server_awaited_until &&
+               std::ranges::any_of(one.second->deferred, [](const LaneCommand& next) {
+                   return std::holds_alternative<Publish>(next);
+               });
+    };
+    return !core_.stopping && !session.closing && std::ranges::any_of(session.channels, publishes);
+}
+
 bool LeaderWait::wait_with_close(SessionState& session, CloseSession& command) {
     if (!sessions_.is_draining() && has_pending_method(session)) {
         sessions_.park_close(session, std::move(command), ParkReason::queue);
@@ -230,14 +241,7 @@ bool LeaderWait::wait_with_close(SessionState& session, CloseSession& command) {
         if (has_uncommitted_acks(*channel)) drop_settles(*channel);
         drop_late_removals(core_.topology, *channel);
     }
-    const auto publishes = [](const auto& one) {
-        return one.second->server_awaited_until &&
-               std::ranges::any_of(one.second->deferred, [](const LaneCommand& next) {
-                   return std::holds_alternative<Publish>(next);
-               });
-    };
-    if (core_.stopping || session.closing || std::ranges::none_of(session.channels, publishes))
-        return false;
+    if (!has_waiting_publish(session)) return false;
     sessions_.park_close(session, std::move(command), ParkReason::leader);
     return true;
 }

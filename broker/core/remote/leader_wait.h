@@ -35,6 +35,8 @@ public:
     bool wait(ChannelState& channel, const Route& route, Publish& command);
     /// Returns true, and parks tx.commit, if one of the transaction's queues has no leader.
     bool wait_with_commit(ChannelState& channel);
+    /// Returns true if a channel of the connection waits for a leader, and has yet to publish.
+    bool has_waiting_publish(const SessionState& session) const;
     /// Returns true, and parks the close, if it would discard publishes that wait for a leader.
     /// It also waits for the acks of a commit and, if the client awaits close-ok, for a deletion or
     /// purge with no-wait, or with a declaration or publish behind it.

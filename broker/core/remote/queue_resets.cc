@@ -1,5 +1,6 @@
 #include "broker/core/remote/queue_resets.h"
 
+#include "broker/core/context/removals.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/peer/remote_peers.h"
 

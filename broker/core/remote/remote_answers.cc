@@ -1,6 +1,7 @@
 #include "broker/core/remote/remote_answers.h"
 
 #include "broker/core/context/peers.h"
+#include "broker/core/context/removals.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/delivery/successors.h"
 #include "broker/core/message/stream_offset.h"

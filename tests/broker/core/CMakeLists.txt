@@ -56,6 +56,7 @@ leveret_test(core_cluster_test
         failover/late_deletion_test.cc
         failover/pipelined_close_test.cc
         failover/queue_reset_test.cc
+        failover/random_scripts_test.cc
         failover/waiting_deletion_test.cc
         failover/lost_leadership_test.cc
         failover/node_loss_test.cc

@@ -1,8 +1,5 @@
 // Tests that a close in a cluster overlaps independent changes of definitions, and no others.
 #include "tests/broker/core/failover/failover_fixture.h"
-#include "tests/storage/seeds.h"
-
-#include <random>
 
 namespace lvt::broker {
 namespace {
@@ -206,6 +203,25 @@ TEST_P(PipelinedCloseTest, AClientThatHasGoneKeepsTheLimitOfQueues) {
     EXPECT_FALSE(exists("exceeds"));
 }
 
+TEST_P(PipelinedCloseTest, AScriptThatWaitsForALeaderRunsInOrderAfterItsClientHasGone) {
+    nodes.hold_metadata(1, true);
+    client.send(1, declaration_of("first"));
+    client.publish(1, "", "q", "waits");
+    client.send(1, declaration_of("new"));
+    client.publish(1, "", "new", "job");
+    client.send(1, amqp::QueuePurge{.queue = "jobs", .no_wait = true});
+    nodes.run();
+    client.drop();
+    lose_majority();
+    pass(50);
+    nodes.hold_metadata(1, false);
+    pass(50);
+    regain_majority();
+    EXPECT_TRUE(is_purged());
+    ASSERT_TRUE(exists("new"));
+    EXPECT_EQ(rest("new"), std::vector<Bytes>{"job"});
+}
+
 TEST_P(PipelinedCloseTest, AScriptThatIsLongerThanThePipelineEnds) {
     begin_script();
     for (const Bytes& key : numbers(0, 600)) {
@@ -390,132 +406,6 @@ TEST_P(PipelinedCloseTest, AnOutageLeavesOneDeletionInDoubtIfAScriptHasOnlyChang
     end_script();
     EXPECT_FALSE(exists(names[1]));
     EXPECT_TRUE(exists(names[2]));
-}
-
-/// Runs a random script with no-wait on the queues of the client's own node.
-class RandomScript {
-public:
-    enum class End : std::uint8_t { stays, closes, exits };
-    static constexpr int kSteps = 8;
-
-    /// Only the first `removing_steps` steps of the script may be removals.
-    RandomScript(SimClusterOptions options, std::uint64_t seed, int removing_steps)
-        : nodes_(std::move(options)), random_(seed), removing_steps_(removing_steps) {}
-
-    /// Returns the definitions and messages that the script leaves.
-    Bytes run(End end) {
-        nodes_.client(0).declare_queue(1, "elsewhere");
-        for (const Bytes& name : queues_) client_.send(1, declaration_of(name));
-        for (const Bytes& name : exchanges_) declare_exchange(name);
-        for (int step = 0; step < 4; ++step) bind();
-        for (int step = 0; step < 4; ++step) publish();
-        nodes_.advance(Milliseconds{300});
-        nodes_.stall(0, 1);
-        client_.send(1, amqp::QueuePurge{.queue = "elsewhere", .no_wait = true});
-        for (int step = 0; step < kSteps; ++step) send_any(step < removing_steps_);
-        if (end == End::closes) client_.send(0, amqp::ConnectionClose{});
-        nodes_.run();
-        if (end == End::exits) client_.drop();
-        nodes_.advance(Milliseconds{100});
-        nodes_.unstall_all();
-        nodes_.advance(Milliseconds{300});
-        return describe();
-    }
-
-private:
-    bool chance(unsigned one_in) { return random_() % one_in == 0; }
-    const Bytes& queue() { return queues_[random_() % queues_.size()]; }
-    const Bytes& exchange() { return exchanges_[random_() % exchanges_.size()]; }
-    void declare_exchange(const Bytes& name) {
-        amqp::ExchangeDeclare method{.exchange = name, .type = "fanout", .no_wait = true};
-        method.auto_delete = name == exchanges_.front();
-        client_.send(1, method);
-    }
-    void bind() {
-        client_.send(1, amqp::QueueBind{.queue = queue(), .exchange = exchange(), .no_wait = true});
-    }
-    void publish() {
-        const Bytes body = std::to_string(++published_);
-        if (chance(3)) return client_.publish(1, "", queue(), body);
-        client_.publish(1, exchange(), "", body);
-    }
-    template <class M>
-    void link_exchanges() {
-        client_.send(1, M{.destination = exchanges_[1], .source = exchanges_[0], .no_wait = true});
-    }
-    void send_any(bool may_remove) {
-        switch (random_() % (may_remove ? 10 : 5)) {
-            case 0:
-                return client_.send(1, declaration_of(queue()));
-            case 1:
-                return declare_exchange(exchange());
-            case 2:
-                return bind();
-            case 3:
-                return link_exchanges<amqp::ExchangeBind>();
-            case 4:
-                return publish();
-            case 5:
-                return client_.send(
-                    1, amqp::QueuePurge{.queue = chance(4) ? Bytes() : queue(), .no_wait = true});
-            case 6:
-                return client_.send(
-                    1,
-                    amqp::ExchangeDelete{
-                        .exchange = exchange(), .if_unused = chance(4), .no_wait = true});
-            case 7:
-                return link_exchanges<amqp::ExchangeUnbind>();
-            default:
-                return client_.send(
-                    1, amqp::QueueDelete{.queue = queue(), .if_empty = chance(4), .no_wait = true});
-        }
-    }
-    Bytes describe() {
-        Bytes out;
-        const VirtualHost& vhost = *nodes_.node(1).core().topology().find_vhost("/");
-        SimClient& reader = nodes_.client(1);
-        for (const Bytes& name : queues_) {
-            if (!vhost.find_queue(name)) continue;
-            out += "\nqueue " + name + ":";
-            while (const auto message = reader.get(1, name)) out += " " + message->body;
-        }
-        for (const Bytes& name : exchanges_) {
-            const Exchange* const exchange = vhost.find_exchange(name);
-            if (!exchange) continue;
-            out += "\nexchange " + name + ":";
-            for (const auto& [key, target] : exchange->bindings()) out += " " + key.destination;
-        }
-        return out;
-    }
-
-    const std::vector<Bytes> queues_{"a", "b", "c"};
-    const std::vector<Bytes> exchanges_{"a", "x"};
-    SimCluster nodes_;
-    SimClient& client_ = nodes_.client(1);
-    std::mt19937_64 random_;
-    int removing_steps_;
-    int published_ = 0;
-};
-
-void expect_result_of_staying(RandomScript::End end, int removing_steps) {
-    SimClusterOptions options;
-    options.nodes = 3;
-    options.shards = options.exact_timers = true;
-    options.core.replicate = Replicate::durable;
-    for (const std::uint64_t seed : storage::seeds(300)) {
-        SCOPED_TRACE("LEVERET_SEED=" + std::to_string(seed));
-        ASSERT_EQ(
-            RandomScript(options, seed, removing_steps).run(end),
-            RandomScript(options, seed, removing_steps).run(RandomScript::End::stays));
-    }
-}
-
-TEST(PipelinedClose, LeavesWhatTheScriptWouldLeaveIfItsClientStayed) {
-    expect_result_of_staying(RandomScript::End::closes, RandomScript::kSteps);
-}
-
-TEST(PipelinedClose, RunsTheCommandsBehindTheLastRemovalInOrderIfTheClientHasGone) {
-    expect_result_of_staying(RandomScript::End::exits, 1);
 }
 
 }  // namespace
