@@ -156,6 +156,7 @@ leveret_library(leveret_core CORE_HEADERS
         definitions/lost_queues.cc
         definitions/new_features.cc
         definitions/deletion_fence.cc
+        definitions/pending_limits.cc
         definitions/proposals.cc
         failover/consumer_takeover.cc
         failover/shard_leaders.cc

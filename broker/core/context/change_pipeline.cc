@@ -27,11 +27,6 @@ bool has_dead_letters(const VirtualHost& vhost, ByteView name) {
     return queue && queue->settings.dead_letter_exchange;
 }
 
-bool may_add_definition(const LaneCommand& command) {
-    return method_as<amqp::QueueDeclare>(command) || method_as<amqp::ExchangeDeclare>(command) ||
-           method_as<amqp::QueueBind>(command) || method_as<amqp::ExchangeBind>(command);
-}
-
 }  // namespace
 
 ChangePipeline::Method ChangePipeline::describe_binding(
@@ -96,14 +91,12 @@ bool ChangePipeline::leads_to_removal(const std::list<LaneCommand>& script) {
 
 bool ChangePipeline::admit(
     const std::list<LaneCommand>& script, const VirtualHost& vhost, Rules rules) {
-    const LaneCommand& command = script.front();
     // Once the client has gone, a late removal would take the messages of the next program.
-    if (!rules.awaits_close && leads_to_removal(script) &&
-        !(rules.is_near_limit && may_add_definition(command))) {
+    if (rules.may_hurry && leads_to_removal(script)) {
         admitted_ = Method{kHurried, kNoEffect, {}};
         return true;
     }
-    admitted_ = describe(command, vhost, rules);
+    admitted_ = describe(script.front(), vhost, rules);
     // The empty name stands for a new queue, or for the one that was declared last.
     if (admitted_ && std::ranges::any_of(admitted_->names, &Bytes::empty, &Name::second))
         admitted_.reset();

@@ -20,8 +20,8 @@ class ChangePipeline {
 public:
     /// These circumstances decide which commands wait.
     struct Rules {
-        /// The client has not gone, so its next program has yet to start.
-        bool awaits_close = false;
+        /// The client has gone, and the next command cannot exceed a limit by running at once.
+        bool may_hurry = false;
         /// The pending proposals could reach a limit of queues, exchanges or memory.
         bool is_near_limit = false;
     };

@@ -5,10 +5,10 @@
 #include "broker/core/definitions/cluster_restart.h"
 #include "broker/core/definitions/cluster_state.h"
 #include "broker/core/definitions/deletion_fence.h"
+#include "broker/core/definitions/pending_limits.h"
 #include "broker/core/delivery/queue_limits.h"
 #include "broker/core/replication/queue_migration.h"
 #include "broker/core/replication/shard_placement.h"
-#include "broker/core/topology/configured_rules.h"
 #include "broker/core/topology/replicate_parameter.h"
 #include "broker/core/topology/topology_errors.h"
 
@@ -21,6 +21,7 @@ namespace {
 /// This limits the wait for a node that hangs or is cut off. A healthy one needs about 1 ms.
 constexpr Milliseconds kOthersTimeout{1000};
 /// Pipelines await their changes while the node has this many proposals, so that none is overdue.
+/// A hurried change is exempt, because no client awaits its result.
 constexpr std::size_t kPipelinedProposalsMax = 256;
 
 /// Returns true if another node may lead the queue by now, which this node believes it leads.
@@ -44,16 +45,6 @@ void remember_deletions(CoreContext& core, const ChangeDefinitions& request) {
         if (core.deleted_with_contents.size() > kRememberedDeletions)
             core.deleted_with_contents.pop_front();
     }
-}
-
-/// Returns true if that many more queues or exchanges could reach a limit, or if the memory for
-/// definitions may have no room for the next one.
-bool is_near_limit(const CoreContext& core, const VirtualHost& vhost, std::size_t more) {
-    constexpr std::uint64_t kLargeDefinitionBytes = std::uint64_t{256} * 1024;
-    const auto in_vhost = find_limit(core.topology.definitions(vhost.name()).limits, "max-queues");
-    return (in_vhost && vhost.queues().size() + more >= *in_vhost) ||
-           could_reach_limit(core.topology, core.options.rules.limits, more) ||
-           core.pinned.check_definitions(kLargeDefinitionBytes).has_error();
 }
 
 }  // namespace
@@ -112,7 +103,9 @@ bool ClusterChanges::wait_for_pipeline(ChannelState& channel) {
     // Each of the other nodes may have proposed as much as this one.
     const std::size_t proposed = proposals_.pending().size() * (peers_.all().size() + 1);
     const ChangePipeline::Rules rules{
-        .awaits_close = session.stats->awaits_close_ok,
+        .may_hurry = !session.stats->awaits_close_ok &&
+                     !may_exceed_limit(
+                         core_, *session.vhost, proposals_.pending(), channel.deferred.front()),
         .is_near_limit = is_near_limit(core_, *session.vhost, proposed)};
     if (channel.pipeline->admit(channel.deferred, *session.vhost, rules)) return false;
     await_earlier_changes(channel, {});
@@ -358,9 +351,10 @@ void ClusterChanges::propose_for(
     ChannelState& channel, const ChangeDefinitions& request, Proposal::Client client) {
     client.channel = key_of(channel);
     if (channel.pipeline) {
+        const bool has_room = proposals_.pending().size() < kPipelinedProposalsMax ||
+                              channel.pipeline->is_admitted_hurried();
         // Without a majority, each proposal would apply after the outage, to the later messages.
-        if (peers_.reaches_majority() && proposals_.pending().size() < kPipelinedProposalsMax &&
-            channel.pipeline->add_admitted()) {
+        if (peers_.reaches_majority() && has_room && channel.pipeline->add_admitted()) {
             client.is_pipelined = true;
             channel.session->last_pipelined = propose(request, std::move(client));
             return;

@@ -48,6 +48,9 @@ struct Proposal {
     MemoryShare memory = {};
     /// This is the queue of a fenced deletion, or 0.
     storage::QueueUid fenced_queue = {};
+    /// The request begins with the declaration of such an object.
+    bool declares_queue = false;
+    bool declares_exchange = false;
 };
 
 /// One that this node has carried out. Its answer waits for the other nodes, since the client may turn to one of them next.

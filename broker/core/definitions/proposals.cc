@@ -72,7 +72,11 @@ std::uint64_t Proposals::propose(const ChangeDefinitions& request, Proposal::Act
         if (const auto delays = place_delay_queue(core_.topology, which, *exchange)) add(*delays);
     }
     submit(std::move(bytes), std::move(action));
-    pending_.back().fenced_queue = fenced_queue(request);
+    Proposal& last = pending_.back();
+    last.fenced_queue = fenced_queue(request);
+    const MetadataCommand* const first = request.commands.empty() ? nullptr : &request.commands[0];
+    last.declares_queue = std::get_if<PutQueue>(first) != nullptr;
+    last.declares_exchange = std::get_if<PutExchange>(first) != nullptr;
     return last_number_;
 }
 

@@ -191,6 +191,22 @@ TEST_P(PipelinedCloseTest, ThePurgeOfAClientThatHasGoneDoesNotWaitBehindResetsOf
     EXPECT_FALSE(exists("lock"));
 }
 
+TEST_P(PipelinedCloseTest, ThePurgeOfAClientThatHasGoneDoesNotWaitBehindManyChangesWithinALimit) {
+    limit_queues(25);
+    begin_script();
+    for (const Bytes& key : numbers(0, 300)) {
+        client.send(
+            1,
+            amqp::QueueBind{
+                .queue = "jobs", .exchange = "amq.direct", .routing_key = key, .no_wait = true});
+    }
+    for (const Bytes& name : names)
+        client.send(1, amqp::ExchangeDeclare{.exchange = name, .type = "direct", .no_wait = true});
+    for (const char* const name : {"a", "b", "c", "0"}) client.send(1, declaration_of(name));
+    expect_purge_at_exit();
+    EXPECT_TRUE(exists("c"));
+}
+
 TEST_P(PipelinedCloseTest, AClientThatHasGoneKeepsTheLimitOfQueues) {
     limit_queues(23);
     begin_script();
