@@ -29,43 +29,53 @@ bool has_dead_letters(const VirtualHost& vhost, ByteView name) {
 
 }  // namespace
 
+ChangePipeline::Method ChangePipeline::describe_publish(const Message& message) {
+    const ByteView exchange = message.exchange();
+    if (exchange.empty()) return {.names = {Name{Kind::queue, message.routing_key()}}};
+    return {.names = {Name{Kind::exchange, exchange}, Name{Kind::bindings, exchange}}};
+}
+
 ChangePipeline::Method ChangePipeline::describe_binding(
     std::vector<Name> names, const VirtualHost& vhost, Rules rules) {
     const bool keeps_exchange = std::ranges::any_of(names, [&](const Name& name) {
         return name.first == Kind::exchange && is_auto_delete(vhost, name.second);
     });
+    Name changed{Kind::bindings, names.back().second};
     return {
         keeps_exchange ? kBinds | kKeepsExchange : kBinds,
         keeps_exchange || rules.is_near_limit ? kRemoves : kUnbinds,
-        std::move(names)};
+        std::move(names),
+        std::move(changed)};
 }
 
-/// Returns nothing for a command that may depend on any change, such as a publish or a commit.
+/// Returns nothing for a command that may depend on any change, such as a commit.
 std::optional<ChangePipeline::Method> ChangePipeline::describe(
     const LaneCommand& command, const VirtualHost& vhost, Rules rules) {
     const auto queue = [](ByteView name) { return Name{Kind::queue, without_line_ends(name)}; };
     const auto exchange = [](ByteView name) {
         return Name{Kind::exchange, without_line_ends(name)};
     };
+    if (const auto* const publish = std::get_if<Publish>(&command); publish && rules.may_hurry)
+        return describe_publish(*publish->message);
     const Effects changes_count = rules.is_near_limit ? kDeclares | kRemoves : kNoEffect;
     // A script may remove the routes to a queue so that the queue stays empty.
     if (const auto* const m = without_reply<amqp::QueuePurge>(command))
         return Method{kNoEffect, kRemovesRoute, {queue(m->queue)}};
     if (const auto* const m = without_reply<amqp::QueueDelete>(command)) {
         // The client can still learn that the deletion has failed.
-        if (m->if_empty || m->if_unused) return std::nullopt;
+        if ((m->if_empty || m->if_unused) && !rules.may_hurry) return std::nullopt;
         const Name name = queue(m->queue);
         const Effects effect = has_dead_letters(vhost, name.second) ? kRemovesRoute : kDeletesQueue;
         // Another node may propose the deletion, which could then overtake a new binding.
-        return Method{effect, kBinds, {name}, true};
+        return Method{effect, kBinds, {name}, name};
     }
     // A script may use an exclusive queue as a lock.
     if (const auto* const m = without_reply<amqp::QueueDeclare>(command); m && !m->exclusive)
-        return Method{kDeclares, changes_count, {queue(m->queue)}, true};
+        return Method{kDeclares, changes_count, {queue(m->queue)}, queue(m->queue)};
     if (const auto* const m = without_reply<amqp::ExchangeDeclare>(command)) {
         const Name name = exchange(m->exchange);
         const Effects deletes_old = is_auto_delete(vhost, name.second) ? kRemoves : kNoEffect;
-        return Method{kDeclares, changes_count | deletes_old, {name}, true};
+        return Method{kDeclares, changes_count | deletes_old, {name}, name};
     }
     if (const auto* const m = without_reply<amqp::QueueBind>(command))
         return describe_binding({queue(m->queue), exchange(m->exchange)}, vhost, rules);
@@ -76,7 +86,8 @@ std::optional<ChangePipeline::Method> ChangePipeline::describe(
             kRemovesRoute | kUnbinds, kBinds, {exchange(m->destination), exchange(m->source)}};
     }
     if (const auto* const m = without_reply<amqp::ExchangeDelete>(command); m && !m->if_unused)
-        return Method{kRemovesRoute, kKeepsExchange, {exchange(m->exchange)}, true};
+        return Method{
+            kRemovesRoute, kKeepsExchange, {exchange(m->exchange)}, exchange(m->exchange)};
     return std::nullopt;
 }
 
@@ -91,26 +102,29 @@ bool ChangePipeline::leads_to_removal(const std::list<LaneCommand>& script) {
 
 bool ChangePipeline::admit(
     const std::list<LaneCommand>& script, const VirtualHost& vhost, Rules rules) {
-    // Once the client has gone, a late removal would take the messages of the next program.
-    if (rules.may_hurry && leads_to_removal(script)) {
-        admitted_ = Method{kHurried, kNoEffect, {}};
-        return true;
-    }
     admitted_ = describe(script.front(), vhost, rules);
+    // Once the client has gone, a late removal would take the messages of the next program.
+    is_hurried_ = rules.may_hurry && leads_to_removal(script);
     // The empty name stands for a new queue, or for the one that was declared last.
-    if (admitted_ && std::ranges::any_of(admitted_->names, &Bytes::empty, &Name::second))
-        admitted_.reset();
-    if (!admitted_) return pending_effects_ == kNoEffect;
+    const bool has_empty_name =
+        admitted_ && std::ranges::any_of(admitted_->names, &Bytes::empty, &Name::second);
     const auto is_pending = [this](const Name& name) { return pending_names_.contains(name); };
-    return ((admitted_->depends_on | kHurried) & pending_effects_) == 0 &&
-           std::ranges::none_of(admitted_->names, is_pending);
+    const bool names_pending = admitted_ && std::ranges::any_of(admitted_->names, is_pending);
+    if (rules.may_hurry) {
+        if (!admitted_) admitted_ = Method{.effect = kAnyEffect};
+        if (is_hurried_) return true;
+        return !names_pending && !(has_empty_name && (pending_effects_ & kDeclares) != 0);
+    }
+    if (has_empty_name) admitted_.reset();
+    if (!admitted_) return pending_effects_ == kNoEffect;
+    return !names_pending && (admitted_->depends_on & pending_effects_) == 0;
 }
 
 bool ChangePipeline::add_admitted() {
     std::optional<Method> method = std::exchange(admitted_, std::nullopt);
     if (!method || method->effect == kNoEffect) return false;
     pending_effects_ |= method->effect;
-    if (method->changes_name) pending_names_.insert(std::move(method->names.front()));
+    if (method->changed) pending_names_.insert(std::move(*method->changed));
     return true;
 }
 

@@ -26,10 +26,12 @@ public:
         bool is_near_limit = false;
     };
 
-    /// Returns true if the first command of the script is to run now. That is so if it cannot depend
-    /// on a pending change, or if it is hurried: its client has gone, and a removal has yet to run.
+    /// Returns true if the first command of the script is to run now. While the client awaits its
+    /// close, that command must be independent of all pending changes. Once the client has gone, it
+    /// waits only if it names what a pending change alters, and if no removal would wait behind it.
     bool admit(const std::list<LaneCommand>& script, const VirtualHost& vhost, Rules rules);
-    bool is_admitted_hurried() const { return admitted_ && admitted_->effect == kHurried; }
+    /// Returns true if the admitted command must not wait, because a removal has yet to run.
+    bool is_admitted_hurried() const { return is_hurried_; }
     /// Adds the change that the admitted command proposes. Returns false if it must be awaited.
     bool add_admitted();
     /// Forgets the pending changes, because the channel awaits a later one.
@@ -46,11 +48,11 @@ private:
     /// A new binding keeps an auto-delete exchange, which a removal could otherwise take with it.
     static constexpr Effects kKeepsExchange = 16;
     static constexpr Effects kUnbinds = 32;
-    /// The effects of a hurried change are not examined, so every other command waits for it.
-    static constexpr Effects kHurried = 64;
     static constexpr Effects kRemoves = kDeletesQueue | kRemovesRoute;
+    static constexpr Effects kAnyEffect = ~kNoEffect;
 
-    enum class Kind : std::uint8_t { queue, exchange };
+    /// The kind `bindings` stands for all bindings whose source is the named exchange.
+    enum class Kind : std::uint8_t { queue, exchange, bindings };
     using Name = std::pair<Kind, Bytes>;
     struct Method {
         Effects effect = kNoEffect;
@@ -58,17 +60,19 @@ private:
         Effects depends_on = kNoEffect;
         /// These are the names of its queues and exchanges.
         std::vector<Name> names;
-        /// The method creates or deletes the object with its only name.
-        bool changes_name = false;
+        /// The method creates or deletes this object, or adds to these bindings.
+        std::optional<Name> changed;
     };
     static std::optional<Method> describe(
         const LaneCommand& command, const VirtualHost& vhost, Rules rules);
+    static Method describe_publish(const Message& message);
     static Method describe_binding(std::vector<Name> names, const VirtualHost& vhost, Rules rules);
     bool leads_to_removal(const std::list<LaneCommand>& script);
 
     /// This result holds until the next removal, so that a long script is searched only once.
     std::optional<bool> has_removal_;
     std::optional<Method> admitted_;
+    bool is_hurried_ = false;
     Effects pending_effects_ = kNoEffect;
     std::set<Name> pending_names_;
 };

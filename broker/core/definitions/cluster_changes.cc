@@ -21,7 +21,7 @@ namespace {
 /// This limits the wait for a node that hangs or is cut off. A healthy one needs about 1 ms.
 constexpr Milliseconds kOthersTimeout{1000};
 /// Pipelines await their changes while the node has this many proposals, so that none is overdue.
-/// A hurried change is exempt, because no client awaits its result.
+/// The changes of a client that has gone are exempt, because it awaits no result.
 constexpr std::size_t kPipelinedProposalsMax = 256;
 
 /// Returns true if another node may lead the queue by now, which this node believes it leads.
@@ -352,7 +352,7 @@ void ClusterChanges::propose_for(
     client.channel = key_of(channel);
     if (channel.pipeline) {
         const bool has_room = proposals_.pending().size() < kPipelinedProposalsMax ||
-                              channel.pipeline->is_admitted_hurried();
+                              !channel.session->stats->awaits_close_ok;
         // Without a majority, each proposal would apply after the outage, to the later messages.
         if (peers_.reaches_majority() && has_room && channel.pipeline->add_admitted()) {
             client.is_pipelined = true;

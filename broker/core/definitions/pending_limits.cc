@@ -1,5 +1,6 @@
 #include "broker/core/definitions/pending_limits.h"
 
+#include "broker/core/api/tables.h"
 #include "broker/core/topology/configured_rules.h"
 #include "broker/core/topology/topology_errors.h"
 
@@ -10,7 +11,7 @@ namespace {
 
 bool could_reach_queue_limit(const CoreContext& core, const VirtualHost& vhost, std::size_t more) {
     const auto in_vhost = find_limit(core.topology.definitions(vhost.name()).limits, "max-queues");
-    return (in_vhost && vhost.queues().size() + more >= *in_vhost) ||
+    return (in_vhost && count_limited_queues(vhost) + more >= *in_vhost) ||
            could_reach_limit(core.topology, {.queues = core.options.rules.limits.queues}, more);
 }
 
@@ -20,6 +21,13 @@ bool could_reach_exchange_limit(const CoreContext& core, std::size_t more) {
 }
 
 }  // namespace
+
+std::size_t count_limited_queues(const VirtualHost& vhost) {
+    std::size_t count = vhost.queues().size();
+    for (const ShortView table : {kRetainedTable, kSessionTable})
+        count -= vhost.find_queue(table) ? 1 : 0;
+    return count;
+}
 
 bool is_near_limit(const CoreContext& core, const VirtualHost& vhost, std::size_t more) {
     constexpr std::uint64_t kLargeDefinitionBytes = std::uint64_t{256} * 1024;

@@ -10,6 +10,9 @@
 
 namespace lvt::broker {
 
+/// Counts the queues to which `max-queues` applies. The broker creates the tables for itself.
+std::size_t count_limited_queues(const VirtualHost& vhost);
+
 /// Returns true if that many more queues or exchanges could reach a limit, or if the memory for
 /// definitions may have no room for the next one.
 bool is_near_limit(const CoreContext& core, const VirtualHost& vhost, std::size_t more);

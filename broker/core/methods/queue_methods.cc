@@ -10,6 +10,7 @@
 #include "broker/core/definitions/definitions.h"
 #include "broker/core/definitions/deletion_fence.h"
 #include "broker/core/definitions/new_features.h"
+#include "broker/core/definitions/pending_limits.h"
 #include "broker/core/definitions/session_expiry.h"
 #include "broker/core/delivery/dispatcher.h"
 #include "broker/core/delivery/hidden_messages.h"
@@ -95,12 +96,7 @@ Done wait_or_skip(
 /// Returns precondition_failed if the virtual host has reached its limit of queues.
 Done check_queue_limit(const Topology& topology, const VirtualHost& vhost, ByteView name) {
     const auto limit = find_limit(topology.definitions(vhost.name()).limits, "max-queues");
-    if (!limit) return {};
-    // The broker creates the tables for itself.
-    std::size_t count = vhost.queues().size();
-    for (const ShortView table : {kRetainedTable, kSessionTable})
-        count -= vhost.find_queue(table) ? 1 : 0;
-    if (count < *limit) return {};
+    if (!limit || count_limited_queues(vhost) < *limit) return {};
     return AmqpError{
         ReplyCode::precondition_failed,
         fmt::format(

@@ -151,7 +151,10 @@ void SessionMethods::perform(LaneIndex lane, CloseSession& command) {
     ids.reserve(session->channels.size());
     for (const auto& [id, channel] : session->channels) ids.push_back(id);
     for (const ChannelId id : ids) sessions_.drain_deferred(*session, id);
-    if (changes_.wait_for_pipelines(*session, command)) return;
+    // The consumers and exclusive queues of a client that has gone must not outlast its script.
+    if (session->stats->awaits_close_ok ? changes_.wait_for_pipelines(*session, command)
+                                        : changes_.wait_with_close(*session, command))
+        return;
     for (const auto& [id, channel] : session->channels) {
         if (!requeue_.return_most(*channel, command.progress)) return yield(std::move(command));
     }
@@ -180,7 +183,7 @@ void SessionMethods::perform(LaneIndex lane, CloseSession& command) {
     }
     // The close waits for the deletions, so that another connection can then declare the queues.
     CloseSession again{command.session, {}};
-    if (changes_.wait_with_close(*session, again)) return;
+    if (changes_.wait_for_pipelines(*session, again)) return;
     finish_session(*session, ticket);
 }
 

@@ -207,6 +207,21 @@ TEST_P(PipelinedCloseTest, ThePurgeOfAClientThatHasGoneDoesNotWaitBehindManyChan
     EXPECT_TRUE(exists("c"));
 }
 
+TEST_P(PipelinedCloseTest, AClientThatHasGoneDoesNotDelayItsPublishOrItsEndForOtherChanges) {
+    client.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "lock", .exclusive = true});
+    client.consume(1, "1", false);
+    begin_script();
+    client.send(1, amqp::QueueDelete{.queue = "0", .no_wait = true});
+    client.send(1, amqp::QueueBind{.queue = "2", .exchange = "amq.fanout", .no_wait = true});
+    client.publish(1, "", "jobs", "script");
+    exit_behind_change();
+    EXPECT_TRUE(entry(1, "1").here->consumers.empty());
+    EXPECT_TRUE(entry(1, "lock").going);
+    nodes.client(1).publish(1, "", "jobs", "next");
+    end_script();
+    EXPECT_EQ(rest("jobs"), (std::vector<Bytes>{"old", "script", "next"}));
+}
+
 TEST_P(PipelinedCloseTest, AClientThatHasGoneKeepsTheLimitOfQueues) {
     limit_queues(23);
     begin_script();

@@ -11,23 +11,20 @@ namespace {
 class RandomScript {
 public:
     enum class End : std::uint8_t { stays, closes, exits };
-    static constexpr int kSteps = 8;
 
-    /// Only the first `removing_steps` steps of the script may be removals.
-    RandomScript(SimClusterOptions options, std::uint64_t seed, int removing_steps)
-        : nodes_(std::move(options)), random_(seed), removing_steps_(removing_steps) {}
+    /// A simple script has no removals, and no bindings between exchanges.
+    RandomScript(SimClusterOptions options, std::uint64_t seed, bool is_simple)
+        : nodes_(std::move(options)), random_(seed), is_simple_(is_simple) {}
 
     /// Returns the definitions and messages that the script leaves.
     Bytes run(End end) {
         nodes_.client(0).declare_queue(1, "elsewhere");
-        for (const Bytes& name : queues_) declare_queue(name);
-        for (const Bytes& name : exchanges_) declare_exchange(name);
-        for (int step = 0; step < 4; ++step) bind();
-        for (int step = 0; step < 4; ++step) publish();
+        if (!is_simple_) declare_all();
         nodes_.advance(Milliseconds{300});
         nodes_.stall(0, 1);
         client_.send(1, amqp::QueuePurge{.queue = "elsewhere", .no_wait = true});
-        for (int step = 0; step < kSteps; ++step) send_any(step < removing_steps_);
+        if (is_simple_) declare_all();
+        for (int step = 0; step < 8; ++step) send_any();
         if (end == End::closes) client_.send(0, amqp::ConnectionClose{});
         nodes_.run();
         if (end == End::exits) client_.drop();
@@ -57,12 +54,18 @@ private:
         if (chance(3)) return client_.publish(1, "", queue(), body);
         client_.publish(1, exchange(), "", body);
     }
+    void declare_all() {
+        for (const Bytes& name : queues_) declare_queue(name);
+        for (const Bytes& name : exchanges_) declare_exchange(name);
+        for (int step = 0; step < 4; ++step) bind();
+        for (int step = 0; step < 4; ++step) publish();
+    }
     template <class M>
     void link_exchanges() {
         client_.send(1, M{.destination = exchanges_[1], .source = exchanges_[0], .no_wait = true});
     }
-    void send_any(bool may_remove) {
-        switch (random_() % (may_remove ? 10 : 5)) {
+    void send_any() {
+        switch (random_() % (is_simple_ ? 4 : 10)) {
             case 0:
                 return declare_queue(queue());
             case 1:
@@ -70,9 +73,9 @@ private:
             case 2:
                 return bind();
             case 3:
-                return link_exchanges<amqp::ExchangeBind>();
-            case 4:
                 return publish();
+            case 4:
+                return link_exchanges<amqp::ExchangeBind>();
             case 5:
                 return client_.send(
                     1, amqp::QueuePurge{.queue = chance(4) ? Bytes() : queue(), .no_wait = true});
@@ -111,11 +114,11 @@ private:
     SimCluster nodes_;
     SimClient& client_ = nodes_.client(1);
     std::mt19937_64 random_;
-    int removing_steps_;
+    bool is_simple_;
     int published_ = 0;
 };
 
-void expect_result_of_staying(RandomScript::End end, int removing_steps) {
+void expect_result_of_staying(RandomScript::End end, bool is_simple) {
     SimClusterOptions options;
     options.nodes = 3;
     options.shards = options.exact_timers = true;
@@ -123,17 +126,17 @@ void expect_result_of_staying(RandomScript::End end, int removing_steps) {
     for (const std::uint64_t seed : storage::seeds(300)) {
         SCOPED_TRACE("LEVERET_SEED=" + std::to_string(seed));
         ASSERT_EQ(
-            RandomScript(options, seed, removing_steps).run(end),
-            RandomScript(options, seed, removing_steps).run(RandomScript::End::stays));
+            RandomScript(options, seed, is_simple).run(end),
+            RandomScript(options, seed, is_simple).run(RandomScript::End::stays));
     }
 }
 
 TEST(PipelinedClose, LeavesWhatTheScriptWouldLeaveIfItsClientStayed) {
-    expect_result_of_staying(RandomScript::End::closes, RandomScript::kSteps);
+    expect_result_of_staying(RandomScript::End::closes, false);
 }
 
-TEST(PipelinedClose, RunsTheCommandsBehindTheLastRemovalInOrderIfTheClientHasGone) {
-    expect_result_of_staying(RandomScript::End::exits, 1);
+TEST(PipelinedClose, ASimpleScriptLeavesTheSameIfItsClientExits) {
+    expect_result_of_staying(RandomScript::End::exits, true);
 }
 
 }  // namespace
