@@ -20,6 +20,8 @@ namespace {
 
 /// This limits the wait for a node that hangs or is cut off. A healthy one needs about 1 ms.
 constexpr Milliseconds kOthersTimeout{1000};
+/// A waiting close checks this often whether its client has given up.
+constexpr Milliseconds kExitCheckInterval{50};
 /// Pipelines await their changes while the node has this many proposals, so that none is overdue.
 /// The changes of a client that has gone are exempt, because it awaits no result.
 constexpr std::size_t kPipelinedProposalsMax = 256;
@@ -47,6 +49,17 @@ void remember_deletions(CoreContext& core, const ChangeDefinitions& request) {
     }
 }
 
+/// Returns true if the close waits only for pipelined changes, and its client has gone meanwhile.
+bool has_given_up_pipelines(const SessionState& session) {
+    if (session.closing || session.stats->awaits_close_ok) return false;
+    bool has_pipeline = false;
+    for (const auto& [id, channel] : session.channels) {
+        if (channel->awaits_proposal) return false;
+        has_pipeline |= channel->pipeline != nullptr;
+    }
+    return has_pipeline;
+}
+
 }  // namespace
 
 void ClusterChanges::on_committed(const std::vector<ClusterEntry>& entries) {
@@ -70,7 +83,7 @@ std::optional<Milliseconds> ClusterChanges::next_deadline() const {
     const auto also = [&](Milliseconds one) { out = std::min(out.value_or(one), one); };
     if (!applied_.empty()) also(applied_.front().proposal.deadline);
     if (const auto since = sessions_.oldest_close(ParkReason::proposal))
-        also(*since + kProposalTimeout);
+        also(std::min(*since + kProposalTimeout, core_.now.monotonic + kExitCheckInterval));
     return out;
 }
 
@@ -120,7 +133,10 @@ bool ClusterChanges::wait_for_pipelines(SessionState& session, CloseSession& com
 
 void ClusterChanges::run_closes() {
     sessions_.resume_closes(ParkReason::proposal, [this](const ParkedClose& close) {
-        return is_answered(close.proposal) || close.since + kProposalTimeout <= core_.now.monotonic;
+        if (is_answered(close.proposal) || close.since + kProposalTimeout <= core_.now.monotonic)
+            return true;
+        const SessionState* const session = sessions_.find(close.lane, close.command.session);
+        return session && has_given_up_pipelines(*session);
     });
 }
 

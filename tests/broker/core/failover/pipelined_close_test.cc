@@ -222,6 +222,22 @@ TEST_P(PipelinedCloseTest, AClientThatHasGoneDoesNotDelayItsPublishOrItsEndForOt
     EXPECT_EQ(rest("jobs"), (std::vector<Bytes>{"old", "script", "next"}));
 }
 
+TEST_P(PipelinedCloseTest, TheConsumersOfAClientThatGivesUpItsCloseEndBeforeItsChanges) {
+    client.consume(1, "1", false);
+    begin_script();
+    client.send(1, amqp::QueueDelete{.queue = "0", .no_wait = true});
+    client.send(0, amqp::ConnectionClose{});
+    pass(100);
+    nodes.unstall_all();
+    pass(100);
+    ASSERT_FALSE(entry(1, "1").here->consumers.empty());
+    client.drop();
+    pass(100);
+    EXPECT_TRUE(entry(1, "1").here->consumers.empty());
+    end_script();
+    EXPECT_FALSE(exists("0"));
+}
+
 TEST_P(PipelinedCloseTest, AClientThatHasGoneKeepsTheLimitOfQueues) {
     limit_queues(23);
     begin_script();
