@@ -139,6 +139,7 @@ leveret_library(leveret_core CORE_HEADERS
         context/pinned_memory.cc
         admin/spare_memory.cc
         definitions/definition_room.cc
+        context/removals.cc
         context/session_events.cc
         core_invariants.cc
         core_listing.cc
@@ -157,6 +158,7 @@ leveret_library(leveret_core CORE_HEADERS
         definitions/new_features.cc
         definitions/deletion_fence.cc
         definitions/pending_limits.cc
+        definitions/pending_objects.cc
         definitions/proposals.cc
         failover/consumer_takeover.cc
         failover/shard_leaders.cc

@@ -104,7 +104,7 @@ bool ChangePipeline::admit(
     const std::list<LaneCommand>& script, const VirtualHost& vhost, Rules rules) {
     admitted_ = describe(script.front(), vhost, rules);
     // Once the client has gone, a late removal would take the messages of the next program.
-    is_hurried_ = rules.may_hurry && leads_to_removal(script);
+    is_hurried_ = rules.may_hurry && (ends_with_removal_ || leads_to_removal(script));
     // The empty name stands for a new queue, or for the one that was declared last.
     const bool has_empty_name =
         admitted_ && std::ranges::any_of(admitted_->names, &Bytes::empty, &Name::second);
@@ -112,7 +112,8 @@ bool ChangePipeline::admit(
     const bool names_pending = admitted_ && std::ranges::any_of(admitted_->names, is_pending);
     if (rules.may_hurry) {
         if (!admitted_) admitted_ = Method{.effect = kAnyEffect};
-        if (is_hurried_) return true;
+        if (is_hurried_ || rules.declaration == Declaration::repeats) return true;
+        if (rules.declaration == Declaration::needs_deletions) return pending_effects_ == kNoEffect;
         return !names_pending && !(has_empty_name && (pending_effects_ & kDeclares) != 0);
     }
     if (has_empty_name) admitted_.reset();

@@ -18,13 +18,19 @@ class VirtualHost;
 
 class ChangePipeline {
 public:
+    /// This tells how a declaration relates to the node's pending changes. Any other command fits.
+    enum class Declaration : std::uint8_t { repeats, fits, needs_deletions, exceeds_limit };
     /// These circumstances decide which commands wait.
     struct Rules {
         /// The client has gone, and the next command cannot exceed a limit by running at once.
         bool may_hurry = false;
+        Declaration declaration = Declaration::fits;
         /// The pending proposals could reach a limit of queues, exchanges or memory.
         bool is_near_limit = false;
     };
+
+    /// If the connection ends with a removal, each command of the script has one behind it.
+    explicit ChangePipeline(bool ends_with_removal) : ends_with_removal_(ends_with_removal) {}
 
     /// Returns true if the first command of the script is to run now. While the client awaits its
     /// close, that command must be independent of all pending changes. Once the client has gone, it
@@ -32,10 +38,12 @@ public:
     bool admit(const std::list<LaneCommand>& script, const VirtualHost& vhost, Rules rules);
     /// Returns true if the admitted command must not wait, because a removal has yet to run.
     bool is_admitted_hurried() const { return is_hurried_; }
+    /// Returns true if a binding that exists may be about to be deleted.
+    bool has_pending_unbind() const { return (pending_effects_ & kUnbinds) != 0; }
     /// Adds the change that the admitted command proposes. Returns false if it must be awaited.
     bool add_admitted();
     /// Forgets the pending changes, because the channel awaits a later one.
-    void clear() { *this = {}; }
+    void clear() { *this = ChangePipeline(ends_with_removal_); }
 
 private:
     /// Each effect of a change is one bit.
@@ -69,6 +77,7 @@ private:
     static Method describe_binding(std::vector<Name> names, const VirtualHost& vhost, Rules rules);
     bool leads_to_removal(const std::list<LaneCommand>& script);
 
+    bool ends_with_removal_;
     /// This result holds until the next removal, so that a long script is searched only once.
     std::optional<bool> has_removal_;
     std::optional<Method> admitted_;

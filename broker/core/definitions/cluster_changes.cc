@@ -1,6 +1,7 @@
 #include "broker/core/definitions/cluster_changes.h"
 
 #include "broker/core/context/peers.h"
+#include "broker/core/context/removals.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/cluster_restart.h"
 #include "broker/core/definitions/cluster_state.h"
@@ -104,9 +105,14 @@ bool ClusterChanges::wait_with_close(SessionState& session, CloseSession& comman
 
 void ClusterChanges::open_pipelines(SessionState& session) const {
     if (!core_.clustered() || session.protocol != kAmqpProtocol) return;
+    // Without a majority, a deletion would apply after the outage, to the later messages.
+    const bool skips_deletions = !session.stats->awaits_close_ok && !peers_.reaches_majority();
+    std::optional<bool> has_final_removal;
     for (const auto& [id, channel] : session.channels) {
-        if (!channel->pipeline && !channel->deferred.empty())
-            channel->pipeline = std::make_unique<ChangePipeline>();
+        if (skips_deletions) std::erase_if(channel->deferred, deletes_definition);
+        if (channel->pipeline || channel->deferred.empty()) continue;
+        if (!has_final_removal) has_final_removal = ends_with_removal(core_.topology, session);
+        channel->pipeline = std::make_unique<ChangePipeline>(*has_final_removal);
     }
 }
 
@@ -115,10 +121,12 @@ bool ClusterChanges::wait_for_pipeline(ChannelState& channel) {
     if (session.closing || !session.vhost) return false;
     // Each of the other nodes may have proposed as much as this one.
     const std::size_t proposed = proposals_.pending().size() * (peers_.all().size() + 1);
+    const ChangePipeline::Declaration declaration =
+        judge_declaration(core_, *session.vhost, proposals_.objects(), channel.deferred.front());
     const ChangePipeline::Rules rules{
         .may_hurry = !session.stats->awaits_close_ok &&
-                     !may_exceed_limit(
-                         core_, *session.vhost, proposals_.pending(), channel.deferred.front()),
+                     declaration != ChangePipeline::Declaration::exceeds_limit,
+        .declaration = declaration,
         .is_near_limit = is_near_limit(core_, *session.vhost, proposed)};
     if (channel.pipeline->admit(channel.deferred, *session.vhost, rules)) return false;
     await_earlier_changes(channel, {});
@@ -212,8 +220,7 @@ void ClusterChanges::apply_entry(const ClusterEntry& entry) {
     if (own) {
         ASSERT(
             !proposals_.pending().empty() && proposals_.pending().front().number == entry.number);
-        proposal = std::move(proposals_.pending().front());
-        proposals_.pending().pop_front();
+        proposal = proposals_.take_first();
         proposal->memory.clear();
         if (auto* const waiting = std::get_if<Proposal::Client>(&proposal->action)) {
             client = sessions_.find(waiting->channel.lane, waiting->channel.session);
@@ -314,8 +321,7 @@ void ClusterChanges::settle() {
         return;
     while (!proposals_.pending().empty() &&
            proposals_.pending().front().number <= mark->second.number) {
-        Proposal proposal = std::move(proposals_.pending().front());
-        proposals_.pending().pop_front();
+        Proposal proposal = proposals_.take_first();
         auto* const client = std::get_if<Proposal::Client>(&proposal.action);
         if (client && (client->done || !core_.topology.find_entry(proposal.fenced_queue)))
             send_early_reply(*client);
@@ -367,10 +373,11 @@ void ClusterChanges::propose_for(
     ChannelState& channel, const ChangeDefinitions& request, Proposal::Client client) {
     client.channel = key_of(channel);
     if (channel.pipeline) {
-        const bool has_room = proposals_.pending().size() < kPipelinedProposalsMax ||
-                              !channel.session->stats->awaits_close_ok;
-        // Without a majority, each proposal would apply after the outage, to the later messages.
-        if (peers_.reaches_majority() && has_room && channel.pipeline->add_admitted()) {
+        // Without a majority, each proposal would be in doubt for a client that awaits its close.
+        const bool may_overlap =
+            !channel.session->stats->awaits_close_ok ||
+            (peers_.reaches_majority() && proposals_.pending().size() < kPipelinedProposalsMax);
+        if (may_overlap && channel.pipeline->add_admitted()) {
             client.is_pipelined = true;
             channel.session->last_pipelined = propose(request, std::move(client));
             return;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/core/api/admin_request.h"
+#include "broker/core/definitions/pending_objects.h"
 #include "broker/core/queue/queue.h"
 #include "protocol/amqp/method.h"
 
@@ -48,9 +49,8 @@ struct Proposal {
     MemoryShare memory = {};
     /// This is the queue of a fenced deletion, or 0.
     storage::QueueUid fenced_queue = {};
-    /// The request begins with the declaration of such an object.
-    bool declares_queue = false;
-    bool declares_exchange = false;
+    /// The request creates or deletes this queue or exchange.
+    std::optional<PendingObjects::Object> object = {};
 };
 
 /// One that this node has carried out. Its answer waits for the other nodes, since the client may turn to one of them next.

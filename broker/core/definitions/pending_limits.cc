@@ -9,15 +9,43 @@
 namespace lvt::broker {
 namespace {
 
-bool could_reach_queue_limit(const CoreContext& core, const VirtualHost& vhost, std::size_t more) {
-    const auto in_vhost = find_limit(core.topology.definitions(vhost.name()).limits, "max-queues");
-    return (in_vhost && count_limited_queues(vhost) + more >= *in_vhost) ||
-           could_reach_limit(core.topology, {.queues = core.options.rules.limits.queues}, more);
+using Declaration = ChangePipeline::Declaration;
+using Kind = PendingObjects::Kind;
+using Limit = std::optional<std::uint64_t>;
+
+Limit queue_limit_of(const CoreContext& core, const VirtualHost& vhost) {
+    return find_limit(core.topology.definitions(vhost.name()).limits, "max-queues");
 }
 
-bool could_reach_exchange_limit(const CoreContext& core, std::size_t more) {
-    return could_reach_limit(
-        core.topology, {.exchanges = core.options.rules.limits.exchanges}, more);
+/// Judges a new object beside `count` others, of which the cluster is about to delete some.
+Declaration judge(std::uint64_t limit, std::size_t count, std::size_t deleted) {
+    if (count < limit) return Declaration::fits;
+    return count - std::min(count, deleted) < limit ? Declaration::needs_deletions
+                                                    : Declaration::exceeds_limit;
+}
+
+Declaration judge_queue(
+    const CoreContext& core, const VirtualHost& vhost, const PendingObjects& pending) {
+    Declaration worst = Declaration::fits;
+    if (const Limit limit = queue_limit_of(core, vhost)) {
+        worst = judge(
+            *limit,
+            count_limited_queues(vhost) + pending.count(Kind::new_queue, vhost.name()),
+            pending.count(Kind::deleted_queue, vhost.name()));
+    }
+    const Limit limit = core.options.rules.limits.queues;
+    if (!limit) return worst;
+    const std::size_t count = count_all_queues(core.topology) + pending.count(Kind::new_queue);
+    return std::max(worst, judge(*limit, count, pending.count(Kind::deleted_queue)));
+}
+
+Declaration judge_exchange(const CoreContext& core, const PendingObjects& pending) {
+    const Limit limit = core.options.rules.limits.exchanges;
+    if (!limit) return Declaration::fits;
+    return judge(
+        *limit,
+        count_all_exchanges(core.topology) + pending.count(Kind::new_exchange),
+        pending.count(Kind::deleted_exchange));
 }
 
 }  // namespace
@@ -31,25 +59,28 @@ std::size_t count_limited_queues(const VirtualHost& vhost) {
 
 bool is_near_limit(const CoreContext& core, const VirtualHost& vhost, std::size_t more) {
     constexpr std::uint64_t kLargeDefinitionBytes = std::uint64_t{256} * 1024;
-    return could_reach_queue_limit(core, vhost, more) || could_reach_exchange_limit(core, more) ||
+    const Limit in_vhost = queue_limit_of(core, vhost);
+    return (in_vhost && count_limited_queues(vhost) + more >= *in_vhost) ||
+           could_reach_limit(core.topology, core.options.rules.limits, more) ||
            core.pinned.check_definitions(kLargeDefinitionBytes).has_error();
 }
 
-bool may_exceed_limit(
-    const CoreContext& core, const VirtualHost& vhost, const std::deque<Proposal>& pending,
+Declaration judge_declaration(
+    const CoreContext& core, const VirtualHost& vhost, const PendingObjects& pending,
     const LaneCommand& command) {
-    // This test spares a long script the counting if no limit is in sight.
-    if (!is_near_limit(core, vhost, pending.size())) return false;
-    const auto count = [&pending](bool Proposal::*declares) {
-        return static_cast<std::size_t>(std::ranges::count(pending, true, declares));
-    };
     if (const auto* const declare = method_as<amqp::QueueDeclare>(command)) {
-        return !vhost.find_queue(declare->queue) &&
-               could_reach_queue_limit(core, vhost, count(&Proposal::declares_queue));
+        const Bytes name = without_line_ends(declare->queue);
+        if (declare->passive || vhost.find_queue(name)) return Declaration::fits;
+        if (pending.contains({Kind::new_queue, vhost.name(), name})) return Declaration::repeats;
+        return judge_queue(core, vhost, pending);
     }
-    const auto* const declare = method_as<amqp::ExchangeDeclare>(command);
-    return declare && !vhost.find_exchange(declare->exchange) &&
-           could_reach_exchange_limit(core, count(&Proposal::declares_exchange));
+    if (const auto* const declare = method_as<amqp::ExchangeDeclare>(command)) {
+        const Bytes name = without_line_ends(declare->exchange);
+        if (declare->passive || vhost.find_exchange(name)) return Declaration::fits;
+        if (pending.contains({Kind::new_exchange, vhost.name(), name})) return Declaration::repeats;
+        return judge_exchange(core, pending);
+    }
+    return Declaration::fits;
 }
 
 }  // namespace lvt::broker

@@ -3,10 +3,9 @@
 #pragma once
 
 #include "broker/core/api/command.h"
+#include "broker/core/context/change_pipeline.h"
 #include "broker/core/context/core_context.h"
-#include "broker/core/definitions/cluster_proposal.h"
-
-#include <deque>
+#include "broker/core/definitions/pending_objects.h"
 
 namespace lvt::broker {
 
@@ -17,10 +16,9 @@ std::size_t count_limited_queues(const VirtualHost& vhost);
 /// definitions may have no room for the next one.
 bool is_near_limit(const CoreContext& core, const VirtualHost& vhost, std::size_t more);
 
-/// Returns true if the command declares a new queue or exchange, for which the `pending` proposals
-/// leave no room.
-bool may_exceed_limit(
-    const CoreContext& core, const VirtualHost& vhost, const std::deque<Proposal>& pending,
+/// Tells how the command relates to the `pending` objects and to the room that they leave.
+ChangePipeline::Declaration judge_declaration(
+    const CoreContext& core, const VirtualHost& vhost, const PendingObjects& pending,
     const LaneCommand& command);
 
 }  // namespace lvt::broker

@@ -74,10 +74,16 @@ std::uint64_t Proposals::propose(const ChangeDefinitions& request, Proposal::Act
     submit(std::move(bytes), std::move(action));
     Proposal& last = pending_.back();
     last.fenced_queue = fenced_queue(request);
-    const MetadataCommand* const first = request.commands.empty() ? nullptr : &request.commands[0];
-    last.declares_queue = std::get_if<PutQueue>(first) != nullptr;
-    last.declares_exchange = std::get_if<PutExchange>(first) != nullptr;
+    last.object = PendingObjects::object_of(core_.topology, request);
+    if (last.object) objects_.add(*last.object);
     return last_number_;
+}
+
+Proposal Proposals::take_first() {
+    Proposal first = std::move(pending_.front());
+    pending_.pop_front();
+    if (first.object) objects_.remove(*first.object);
+    return first;
 }
 
 }  // namespace lvt::broker

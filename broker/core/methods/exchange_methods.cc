@@ -175,7 +175,8 @@ Done ExchangeMethods::check_new_binding(
 }
 
 amqp::AmqpResult<std::optional<MetadataCommand>> ExchangeMethods::plan(
-    const SessionState& session, const BindingRequest& request) const {
+    const ChannelState& channel, const BindingRequest& request) const {
+    const SessionState& session = *channel.session;
     std::optional<MetadataCommand> nothing;
     const Topology& topology = core_.topology;
     const VirtualHost& vhost = *session.vhost;
@@ -215,7 +216,6 @@ amqp::AmqpResult<std::optional<MetadataCommand>> ExchangeMethods::plan(
     if (!request.bind && !bound) return nothing;
     const QueueEntry* const queue = destination.queue;
     if (queue && is_locked(*queue, session)) return locked(*queue);
-    if (bound == request.bind) return nothing;
     const auto command = [&]<class Command>(const Command&) -> std::optional<MetadataCommand> {
         return Command{
             vhost.name(),
@@ -226,6 +226,10 @@ amqp::AmqpResult<std::optional<MetadataCommand>> ExchangeMethods::plan(
             request.arguments};
     };
     if (!request.bind) return command(DeleteBinding{});
+    // The channel's own unbind may have yet to be applied.
+    if (bound && channel.pipeline && channel.pipeline->has_pending_unbind())
+        return command(PutBinding{});
+    if (bound) return nothing;
     Done valid = source->check_binding(key);
     if (valid.has_value())
         valid = check_new_binding(session, *source, std::get<PutBinding>(*command(PutBinding{})));
@@ -238,7 +242,7 @@ amqp::AmqpResult<std::optional<MetadataCommand>> ExchangeMethods::plan(
 template <class M, class Ok>
 Done ExchangeMethods::bind(ChannelState& channel, const BindingRequest& request, bool no_wait) {
     core_.client_work.add_route(HeaderIndex::work_of(request.arguments.bytes()));
-    auto command = plan(*channel.session, request);
+    auto command = plan(channel, request);
     if (command.has_error()) return command.error();
     const auto answer = [this, no_wait](ChannelState& c) -> Done {
         sessions_.reply_unchanged(c, true, no_wait, Ok{});
@@ -282,8 +286,7 @@ Done ExchangeMethods::bind_all(
         if (done.has_error()) return;
         core_.client_work.add_method();
         auto command = plan(
-            *channel.session,
-            {true, true, method.exchange, method.queue, Bytes(key.raw), no_arguments});
+            channel, {true, true, method.exchange, method.queue, Bytes(key.raw), no_arguments});
         if (command.has_error()) done = command.error();
         if (command.has_error() || !*command) return;
         bytes += added_size(core_.topology, **command);

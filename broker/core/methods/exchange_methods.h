@@ -38,7 +38,7 @@ private:
         const SessionState& session, const Exchange& source, const PutBinding& binding) const;
     /// Returns the change that the request needs, or nothing if the bindings already match it.
     amqp::AmqpResult<std::optional<MetadataCommand>> plan(
-        const SessionState& session, const BindingRequest& request) const;
+        const ChannelState& channel, const BindingRequest& request) const;
     template <class M, class Ok>
     Done bind(ChannelState& channel, const BindingRequest& request, bool no_wait);
     /// See kBindingKeysArgument.

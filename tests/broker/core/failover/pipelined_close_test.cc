@@ -250,6 +250,118 @@ TEST_P(PipelinedCloseTest, AClientThatHasGoneKeepsTheLimitOfQueues) {
     EXPECT_FALSE(exists("exceeds"));
 }
 
+TEST_P(PipelinedCloseTest, AnAutoDeleteQueueDoesNotOutlastAClientThatHasGone) {
+    for (SimClient* const declarer : {&client, &home}) {
+        const Bytes name = declarer == &client ? "here" : "elsewhere";
+        declarer->call<amqp::QueueDeclareOk>(
+            1, amqp::QueueDeclare{.queue = name, .auto_delete = true});
+    }
+    const auto exit_behind_binding = [](SimClient& worker, const Bytes& name) {
+        worker.send(1, amqp::QueuePurge{.queue = "q", .no_wait = true});
+        worker.send(1, declaration_of("new" + name));
+        worker.send(
+            1, amqp::QueueBind{.queue = "new" + name, .exchange = "amq.fanout", .no_wait = true});
+    };
+    SimClient& other = nodes.client(1);
+    client.consume(1, "here", false);
+    other.consume(1, "elsewhere", false);
+    nodes.stall(0, 1);
+    nodes.hold_metadata(1, true);
+    exit_behind_binding(client, "here");
+    exit_behind_binding(other, "elsewhere");
+    nodes.run();
+    client.drop();
+    other.drop();
+    pass(100);
+    EXPECT_TRUE(entry(1, "here").going);
+    EXPECT_FALSE(exists("elsewhere"));
+    end_script();
+}
+
+TEST_P(PipelinedCloseTest, AnExclusiveQueueDoesNotOutlastAClientThatHasGone) {
+    client.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "lock", .exclusive = true});
+    begin_script();
+    client.send(1, declaration_of("new"));
+    client.send(1, amqp::QueueBind{.queue = "new", .exchange = "amq.fanout", .no_wait = true});
+    exit_behind_change();
+    EXPECT_TRUE(entry(1, "lock").going);
+    end_script();
+}
+
+TEST_P(PipelinedCloseTest, AWorkerThatHasGoneStoresTheResultOfTheJobThatItAcknowledges) {
+    client.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "lock", .exclusive = true});
+    ASSERT_TRUE(client.get(1, "jobs", false));
+    begin_script();
+    client.send(1, declaration_of("results"));
+    client.publish(1, "", "results", "result");
+    client.send(1, amqp::BasicAck{.delivery_tag = 1});
+    exit_behind_change();
+    end_script();
+    EXPECT_EQ(rest("results"), std::vector<Bytes>{"result"});
+    EXPECT_TRUE(rest("jobs").empty());
+}
+
+TEST_P(PipelinedCloseTest, ARepeatedDeclarationOfAClientThatHasGoneDoesNotDelayTheNextCommand) {
+    begin_script();
+    for (const char* const name : {"new", "new"}) client.send(1, declaration_of(name));
+    client.publish(1, "", "0", "script");
+    exit_behind_change();
+    EXPECT_EQ(entry(1, "0").here->order.ready(), 1U);
+    end_script();
+}
+
+TEST_P(PipelinedCloseTest, ARepeatedDeclarationCountsOnceAgainstTheLimit) {
+    limit_queues(23);
+    begin_script();
+    for (const char* const name : {"new", "new", "new"}) client.send(1, declaration_of(name));
+    expect_purge_at_exit();
+    EXPECT_TRUE(exists("new"));
+}
+
+TEST_P(PipelinedCloseTest, APendingDeletionMakesRoomForTheDeclarationOfAClientThatHasGone) {
+    limit_queues(23);
+    begin_script();
+    client.send(1, amqp::QueueDelete{.queue = "0", .no_wait = true});
+    for (const char* const name : {"a", "b"}) client.send(1, declaration_of(name));
+    expect_purge_at_exit();
+    EXPECT_TRUE(exists("b"));
+}
+
+TEST_P(PipelinedCloseTest, AClientThatHasGoneCanReplaceAQueueAtTheLimit) {
+    limit_queues(22);
+    begin_script();
+    client.send(1, amqp::QueueDelete{.queue = "0", .no_wait = true});
+    client.send(1, declaration_of("fits"));
+    exit_behind_change();
+    end_script();
+    EXPECT_TRUE(exists("fits"));
+}
+
+TEST_P(PipelinedCloseTest, WithoutAMajorityAClientThatHasGonePurgesAtOnceAndDeletesNothing) {
+    nodes.node(1).core().note_voters({cluster::NodeId(2), cluster::NodeId(8), cluster::NodeId(9)});
+    begin_script();
+    client.send(1, declaration_of("new"));
+    delete_all(false);
+    client.send(1, amqp::QueuePurge{.queue = "jobs", .no_wait = true});
+    exit_behind_change();
+    EXPECT_TRUE(is_purged());
+    end_script();
+    EXPECT_TRUE(exists("new"));
+    EXPECT_TRUE(exists(names.front()));
+}
+
+TEST_P(PipelinedCloseTest, AClientThatHasGoneCanBindAgainBehindItsUnbind) {
+    bind(client, "0", "amq.fanout");
+    begin_script();
+    client.send(1, amqp::QueueUnbind{.queue = "0", .exchange = "amq.fanout"});
+    client.send(1, amqp::QueueBind{.queue = "0", .exchange = "amq.fanout", .no_wait = true});
+    exit_behind_change();
+    end_script();
+    nodes.client(1).publish(1, "amq.fanout", "", "new");
+    pass(100);
+    EXPECT_EQ(rest("0"), std::vector<Bytes>{"new"});
+}
+
 TEST_P(PipelinedCloseTest, AScriptThatWaitsForALeaderRunsInOrderAfterItsClientHasGone) {
     nodes.hold_metadata(1, true);
     client.send(1, declaration_of("first"));
