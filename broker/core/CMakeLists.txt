@@ -139,7 +139,6 @@ leveret_library(leveret_core CORE_HEADERS
         context/pinned_memory.cc
         admin/spare_memory.cc
         definitions/definition_room.cc
-        context/removals.cc
         context/session_events.cc
         core_invariants.cc
         core_listing.cc

@@ -27,6 +27,23 @@ bool has_dead_letters(const VirtualHost& vhost, ByteView name) {
     return queue && queue->settings.dead_letter_exchange;
 }
 
+bool may_acknowledge(const LaneCommand& command) {
+    return std::holds_alternative<Settle>(command) || method_as<amqp::TxCommit>(command);
+}
+
+/// Returns true if the script has a command that `matches`. `known` keeps that result for the next
+/// call, which the caller makes before each command.
+bool leads_to(
+    const std::list<LaneCommand>& script, bool (*matches)(const LaneCommand&),
+    std::optional<bool>& known) {
+    if (matches(script.front())) {
+        known.reset();
+        return true;
+    }
+    if (!known) known = std::ranges::any_of(script, matches);
+    return *known;
+}
+
 }  // namespace
 
 ChangePipeline::Method ChangePipeline::describe_publish(const Message& message) {
@@ -91,20 +108,17 @@ std::optional<ChangePipeline::Method> ChangePipeline::describe(
     return std::nullopt;
 }
 
-bool ChangePipeline::leads_to_removal(const std::list<LaneCommand>& script) {
-    if (may_remove_messages(script.front())) {
-        has_removal_.reset();
-        return true;
-    }
-    if (!has_removal_) has_removal_ = std::ranges::any_of(script, may_remove_messages);
-    return *has_removal_;
+/// A late removal would take the messages of the next program. A late end of the connection would
+/// do that too, or lock it out. But an ack must not overtake the publish of its job's result.
+bool ChangePipeline::must_hurry(const std::list<LaneCommand>& script) {
+    const bool has_ack = leads_to(script, may_acknowledge, has_ack_);
+    return leads_to(script, may_remove_messages, has_removal_) || (holds_queues_ && !has_ack);
 }
 
 bool ChangePipeline::admit(
     const std::list<LaneCommand>& script, const VirtualHost& vhost, Rules rules) {
     admitted_ = describe(script.front(), vhost, rules);
-    // Once the client has gone, a late removal would take the messages of the next program.
-    is_hurried_ = rules.may_hurry && (ends_with_removal_ || leads_to_removal(script));
+    is_hurried_ = rules.may_hurry && must_hurry(script);
     // The empty name stands for a new queue, or for the one that was declared last.
     const bool has_empty_name =
         admitted_ && std::ranges::any_of(admitted_->names, &Bytes::empty, &Name::second);

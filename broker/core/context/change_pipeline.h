@@ -29,21 +29,21 @@ public:
         bool is_near_limit = false;
     };
 
-    /// If the connection ends with a removal, each command of the script has one behind it.
-    explicit ChangePipeline(bool ends_with_removal) : ends_with_removal_(ends_with_removal) {}
+    /// If the connection holds queues, the next program needs its end as much as a removal.
+    explicit ChangePipeline(bool holds_queues) : holds_queues_(holds_queues) {}
 
     /// Returns true if the first command of the script is to run now. While the client awaits its
     /// close, that command must be independent of all pending changes. Once the client has gone, it
     /// waits only if it names what a pending change alters, and if no removal would wait behind it.
     bool admit(const std::list<LaneCommand>& script, const VirtualHost& vhost, Rules rules);
-    /// Returns true if the admitted command must not wait, because a removal has yet to run.
+    /// Returns true if the admitted command must not wait, because the next program is affected.
     bool is_admitted_hurried() const { return is_hurried_; }
     /// Returns true if a binding that exists may be about to be deleted.
     bool has_pending_unbind() const { return (pending_effects_ & kUnbinds) != 0; }
     /// Adds the change that the admitted command proposes. Returns false if it must be awaited.
     bool add_admitted();
     /// Forgets the pending changes, because the channel awaits a later one.
-    void clear() { *this = ChangePipeline(ends_with_removal_); }
+    void clear() { *this = ChangePipeline(holds_queues_); }
 
 private:
     /// Each effect of a change is one bit.
@@ -75,11 +75,12 @@ private:
         const LaneCommand& command, const VirtualHost& vhost, Rules rules);
     static Method describe_publish(const Message& message);
     static Method describe_binding(std::vector<Name> names, const VirtualHost& vhost, Rules rules);
-    bool leads_to_removal(const std::list<LaneCommand>& script);
+    bool must_hurry(const std::list<LaneCommand>& script);
 
-    bool ends_with_removal_;
-    /// This result holds until the next removal, so that a long script is searched only once.
+    bool holds_queues_;
+    /// These results hold until the next such command, so that a long script is searched only once.
     std::optional<bool> has_removal_;
+    std::optional<bool> has_ack_;
     std::optional<Method> admitted_;
     bool is_hurried_ = false;
     Effects pending_effects_ = kNoEffect;

@@ -1,7 +1,6 @@
 #include "broker/core/definitions/cluster_changes.h"
 
 #include "broker/core/context/peers.h"
-#include "broker/core/context/removals.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/cluster_restart.h"
 #include "broker/core/definitions/cluster_state.h"
@@ -48,6 +47,22 @@ void remember_deletions(CoreContext& core, const ChangeDefinitions& request) {
         if (core.deleted_with_contents.size() > kRememberedDeletions)
             core.deleted_with_contents.pop_front();
     }
+}
+
+/// Returns true if the connection owns a queue or has consumed from one, or is about to.
+bool holds_queues(const SessionState& session) {
+    const auto takes_hold = [](const LaneCommand& command) {
+        const auto* const declare = method_as<amqp::QueueDeclare>(command);
+        return (declare && declare->exclusive) || method_as<amqp::BasicGet>(command) ||
+               std::holds_alternative<Consume>(command);
+    };
+    const auto holds = [&takes_hold](const auto& one) {
+        const ChannelState& channel = *one.second;
+        return !channel.consumers.empty() ||
+               (channel.remote && !channel.remote->consumers.empty()) ||
+               std::ranges::any_of(channel.deferred, takes_hold);
+    };
+    return !session.exclusive_queues.empty() || std::ranges::any_of(session.channels, holds);
 }
 
 /// Returns true if the close waits only for pipelined changes, and its client has gone meanwhile.
@@ -105,14 +120,11 @@ bool ClusterChanges::wait_with_close(SessionState& session, CloseSession& comman
 
 void ClusterChanges::open_pipelines(SessionState& session) const {
     if (!core_.clustered() || session.protocol != kAmqpProtocol) return;
-    // Without a majority, a deletion would apply after the outage, to the later messages.
-    const bool skips_deletions = !session.stats->awaits_close_ok && !peers_.reaches_majority();
-    std::optional<bool> has_final_removal;
+    std::optional<bool> is_holder;
     for (const auto& [id, channel] : session.channels) {
-        if (skips_deletions) std::erase_if(channel->deferred, deletes_definition);
         if (channel->pipeline || channel->deferred.empty()) continue;
-        if (!has_final_removal) has_final_removal = ends_with_removal(core_.topology, session);
-        channel->pipeline = std::make_unique<ChangePipeline>(*has_final_removal);
+        if (!is_holder) is_holder = holds_queues(session);
+        channel->pipeline = std::make_unique<ChangePipeline>(*is_holder);
     }
 }
 

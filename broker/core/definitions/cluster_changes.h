@@ -67,7 +67,6 @@ public:
     /// Returns true, and parks the close, while the connection has unanswered proposals.
     bool wait_with_close(SessionState& session, CloseSession& command);
     /// Gives a ChangePipeline to each channel of a closing connection that has deferred commands.
-    /// Without a majority, it drops the deletions of a client that has gone.
     void open_pipelines(SessionState& session) const;
     /// Returns true, and pauses the channel, if its next command depends on its pipeline.
     bool wait_for_pipeline(ChannelState& channel);
