@@ -27,6 +27,12 @@ bool has_dead_letters(const VirtualHost& vhost, ByteView name) {
     return queue && queue->settings.dead_letter_exchange;
 }
 
+/// The destination is left out, because only a match matters.
+template <class Bind>
+BindingKey key_of_binding(const Bind& method) {
+    return {true, {}, method.routing_key, Bytes(method.arguments.bytes())};
+}
+
 bool may_acknowledge(const LaneCommand& command) {
     return std::holds_alternative<Settle>(command) || method_as<amqp::TxCommit>(command);
 }
@@ -49,20 +55,22 @@ bool leads_to(
 ChangePipeline::Method ChangePipeline::describe_publish(const Message& message) {
     const ByteView exchange = message.exchange();
     if (exchange.empty()) return {.names = {Name{Kind::queue, message.routing_key()}}};
-    return {.names = {Name{Kind::exchange, exchange}, Name{Kind::bindings, exchange}}};
+    return {.names = {Name{Kind::exchange, exchange}}};
 }
 
 ChangePipeline::Method ChangePipeline::describe_binding(
-    std::vector<Name> names, const VirtualHost& vhost, Rules rules) {
+    std::vector<Name> names, BindingKey key, const VirtualHost& vhost, Rules rules) {
     const bool keeps_exchange = std::ranges::any_of(names, [&](const Name& name) {
         return name.first == Kind::exchange && is_auto_delete(vhost, name.second);
     });
-    Name changed{Kind::bindings, names.back().second};
+    const Exchange* const source = vhost.find_exchange(names.back().second);
     return {
         keeps_exchange ? kBinds | kKeepsExchange : kBinds,
         keeps_exchange || rules.is_near_limit ? kRemoves : kUnbinds,
         std::move(names),
-        std::move(changed)};
+        std::nullopt,
+        std::move(key),
+        source ? source->type() : ExchangeType::fanout};
 }
 
 /// Returns nothing for a command that may depend on any change, such as a commit.
@@ -95,9 +103,11 @@ std::optional<ChangePipeline::Method> ChangePipeline::describe(
         return Method{kDeclares, changes_count | deletes_old, {name}, name};
     }
     if (const auto* const m = without_reply<amqp::QueueBind>(command))
-        return describe_binding({queue(m->queue), exchange(m->exchange)}, vhost, rules);
+        return describe_binding(
+            {queue(m->queue), exchange(m->exchange)}, key_of_binding(*m), vhost, rules);
     if (const auto* const m = without_reply<amqp::ExchangeBind>(command))
-        return describe_binding({exchange(m->destination), exchange(m->source)}, vhost, rules);
+        return describe_binding(
+            {exchange(m->destination), exchange(m->source)}, key_of_binding(*m), vhost, rules);
     if (const auto* const m = without_reply<amqp::ExchangeUnbind>(command)) {
         return Method{
             kRemovesRoute | kUnbinds, kBinds, {exchange(m->destination), exchange(m->source)}};
@@ -115,6 +125,22 @@ bool ChangePipeline::must_hurry(const std::list<LaneCommand>& script) {
     return leads_to(script, may_remove_messages, has_removal_) || (holds_queues_ && !has_ack);
 }
 
+bool ChangePipeline::needs_pending_binding(const LaneCommand& command) const {
+    const auto* const publish = std::get_if<Publish>(&command);
+    if (!publish) return false;
+    const auto routes = pending_routes_.find(publish->message->exchange());
+    if (routes == pending_routes_.end()) return false;
+    const Exchange& exchange = routes->second;
+    const ExchangeType type = exchange.type();
+    // With any other type, each binding can change the route of each message.
+    if (type != ExchangeType::direct && type != ExchangeType::topic &&
+        type != ExchangeType::headers)
+        return true;
+    std::vector<Destination> matches;
+    exchange.match(*publish->message, {}, 0, matches);
+    return !matches.empty();
+}
+
 bool ChangePipeline::admit(
     const std::list<LaneCommand>& script, const VirtualHost& vhost, Rules rules) {
     admitted_ = describe(script.front(), vhost, rules);
@@ -128,6 +154,7 @@ bool ChangePipeline::admit(
         if (!admitted_) admitted_ = Method{.effect = kAnyEffect};
         if (is_hurried_ || rules.declaration == Declaration::repeats) return true;
         if (rules.declaration == Declaration::needs_deletions) return pending_effects_ == kNoEffect;
+        if (needs_pending_binding(script.front())) return false;
         return !names_pending && !(has_empty_name && (pending_effects_ & kDeclares) != 0);
     }
     if (has_empty_name) admitted_.reset();
@@ -140,6 +167,12 @@ bool ChangePipeline::add_admitted() {
     if (!method || method->effect == kNoEffect) return false;
     pending_effects_ |= method->effect;
     if (method->changed) pending_names_.insert(std::move(*method->changed));
+    if (method->binding) {
+        const Bytes& source = method->names.back().second;
+        Exchange& routes =
+            pending_routes_.try_emplace(source, source, method->source_type).first->second;
+        routes.bind(std::move(*method->binding), {});
+    }
     return true;
 }
 

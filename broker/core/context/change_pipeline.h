@@ -4,9 +4,11 @@
 #pragma once
 
 #include "broker/core/api/command.h"
+#include "broker/core/topology/exchange.h"
 
 #include <cstdint>
 #include <list>
+#include <map>
 #include <optional>
 #include <set>
 #include <utility>
@@ -38,8 +40,6 @@ public:
     bool admit(const std::list<LaneCommand>& script, const VirtualHost& vhost, Rules rules);
     /// Returns true if the admitted command must not wait, because the next program is affected.
     bool is_admitted_hurried() const { return is_hurried_; }
-    /// Returns true if a binding that exists may be about to be deleted.
-    bool has_pending_unbind() const { return (pending_effects_ & kUnbinds) != 0; }
     /// Adds the change that the admitted command proposes. Returns false if it must be awaited.
     bool add_admitted();
     /// Forgets the pending changes, because the channel awaits a later one.
@@ -59,8 +59,7 @@ private:
     static constexpr Effects kRemoves = kDeletesQueue | kRemovesRoute;
     static constexpr Effects kAnyEffect = ~kNoEffect;
 
-    /// The kind `bindings` stands for all bindings whose source is the named exchange.
-    enum class Kind : std::uint8_t { queue, exchange, bindings };
+    enum class Kind : std::uint8_t { queue, exchange };
     using Name = std::pair<Kind, Bytes>;
     struct Method {
         Effects effect = kNoEffect;
@@ -68,13 +67,18 @@ private:
         Effects depends_on = kNoEffect;
         /// These are the names of its queues and exchanges.
         std::vector<Name> names;
-        /// The method creates or deletes this object, or adds to these bindings.
+        /// The method creates or deletes this object.
         std::optional<Name> changed;
+        /// The method adds this binding to the exchange that it names last, which has this type.
+        std::optional<BindingKey> binding;
+        ExchangeType source_type = ExchangeType::fanout;
     };
     static std::optional<Method> describe(
         const LaneCommand& command, const VirtualHost& vhost, Rules rules);
     static Method describe_publish(const Message& message);
-    static Method describe_binding(std::vector<Name> names, const VirtualHost& vhost, Rules rules);
+    static Method describe_binding(
+        std::vector<Name> names, BindingKey key, const VirtualHost& vhost, Rules rules);
+    bool needs_pending_binding(const LaneCommand& command) const;
     bool must_hurry(const std::list<LaneCommand>& script);
 
     bool holds_queues_;
@@ -85,6 +89,8 @@ private:
     bool is_hurried_ = false;
     Effects pending_effects_ = kNoEffect;
     std::set<Name> pending_names_;
+    /// Each of these stands for the exchange of its name, and has only the pending bindings.
+    std::map<Bytes, Exchange, std::less<>> pending_routes_;
 };
 
 }  // namespace lvt::broker

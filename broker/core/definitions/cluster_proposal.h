@@ -49,7 +49,7 @@ struct Proposal {
     MemoryShare memory = {};
     /// This is the queue of a fenced deletion, or 0.
     storage::QueueUid fenced_queue = {};
-    /// The request creates or deletes this queue or exchange.
+    /// The request creates or deletes this object.
     std::optional<PendingObjects::Object> object = {};
 };
 

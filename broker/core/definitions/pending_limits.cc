@@ -17,11 +17,10 @@ Limit queue_limit_of(const CoreContext& core, const VirtualHost& vhost) {
     return find_limit(core.topology.definitions(vhost.name()).limits, "max-queues");
 }
 
-/// Judges a new object beside `count` others, of which the cluster is about to delete some.
-Declaration judge(std::uint64_t limit, std::size_t count, std::size_t deleted) {
-    if (count < limit) return Declaration::fits;
-    return count - std::min(count, deleted) < limit ? Declaration::needs_deletions
-                                                    : Declaration::exceeds_limit;
+/// Any existing object may be about to be deleted, also by another node.
+Declaration judge(std::uint64_t limit, std::size_t existing, std::size_t pending) {
+    if (existing + pending < limit) return Declaration::fits;
+    return pending < limit ? Declaration::needs_deletions : Declaration::exceeds_limit;
 }
 
 Declaration judge_queue(
@@ -29,23 +28,18 @@ Declaration judge_queue(
     Declaration worst = Declaration::fits;
     if (const Limit limit = queue_limit_of(core, vhost)) {
         worst = judge(
-            *limit,
-            count_limited_queues(vhost) + pending.count(Kind::new_queue, vhost.name()),
-            pending.count(Kind::deleted_queue, vhost.name()));
+            *limit, count_limited_queues(vhost), pending.count(Kind::new_queue, vhost.name()));
     }
     const Limit limit = core.options.rules.limits.queues;
     if (!limit) return worst;
-    const std::size_t count = count_all_queues(core.topology) + pending.count(Kind::new_queue);
-    return std::max(worst, judge(*limit, count, pending.count(Kind::deleted_queue)));
+    return std::max(
+        worst, judge(*limit, count_all_queues(core.topology), pending.count(Kind::new_queue)));
 }
 
 Declaration judge_exchange(const CoreContext& core, const PendingObjects& pending) {
     const Limit limit = core.options.rules.limits.exchanges;
     if (!limit) return Declaration::fits;
-    return judge(
-        *limit,
-        count_all_exchanges(core.topology) + pending.count(Kind::new_exchange),
-        pending.count(Kind::deleted_exchange));
+    return judge(*limit, count_all_exchanges(core.topology), pending.count(Kind::new_exchange));
 }
 
 }  // namespace

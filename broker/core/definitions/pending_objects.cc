@@ -18,11 +18,13 @@ std::optional<PendingObjects::Object> PendingObjects::object_of(
         if (vhost && !vhost->find_exchange(put->name))
             return Object{Kind::new_exchange, put->vhost, put->name};
     }
-    if (const auto* const deletion = std::get_if<DeleteQueue>(&first))
-        return Object{Kind::deleted_queue, deletion->vhost, deletion->name};
-    if (const auto* const deletion = std::get_if<DeleteExchange>(&first))
-        return Object{Kind::deleted_exchange, deletion->vhost, deletion->name};
+    if (const auto* const deletion = std::get_if<DeleteBinding>(&first))
+        return object_of(*deletion);
     return std::nullopt;
+}
+
+PendingObjects::Object PendingObjects::object_of(const DeleteBinding& deletion) {
+    return {Kind::deleted_binding, deletion.vhost, encode_metadata(deletion)};
 }
 
 void PendingObjects::add(const Object& object) {

@@ -1,5 +1,5 @@
-// PendingObjects: the queues and exchanges that this node's pending proposals create or delete.
-// Several proposals can name one object, which counts once.
+// PendingObjects: the queues and exchanges that this node's pending proposals create, and the
+// bindings that they delete. Several proposals can name one object, which counts once.
 #pragma once
 
 #include "broker/core/api/admin_request.h"
@@ -15,7 +15,7 @@ class Topology;
 
 class PendingObjects {
 public:
-    enum class Kind : std::uint8_t { new_queue, deleted_queue, new_exchange, deleted_exchange };
+    enum class Kind : std::uint8_t { new_queue, new_exchange, deleted_binding };
     struct Object {
         Kind kind = Kind::new_queue;
         Bytes vhost;
@@ -25,6 +25,7 @@ public:
     /// Returns the object that the request's first command creates or deletes, if there is one.
     static std::optional<Object> object_of(
         const Topology& topology, const ChangeDefinitions& request);
+    static Object object_of(const DeleteBinding& deletion);
 
     void add(const Object& object);
     void remove(const Object& object);

@@ -227,7 +227,8 @@ amqp::AmqpResult<std::optional<MetadataCommand>> ExchangeMethods::plan(
     };
     if (!request.bind) return command(DeleteBinding{});
     // The channel's own unbind may have yet to be applied.
-    if (bound && channel.pipeline && channel.pipeline->has_pending_unbind())
+    if (bound && channel.pipeline &&
+        changes_.is_pending(std::get<DeleteBinding>(*command(DeleteBinding{}))))
         return command(PutBinding{});
     if (bound) return nothing;
     Done valid = source->check_binding(key);

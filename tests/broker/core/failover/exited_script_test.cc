@@ -105,16 +105,62 @@ TEST_P(ExitedScriptTest, TheConsumersOfAClientThatGivesUpItsCloseEndBeforeItsCha
     EXPECT_FALSE(exists("0"));
 }
 
-TEST_P(ExitedScriptTest, AClientThatHasGoneKeepsTheLimitOfQueues) {
+TEST_P(ExitedScriptTest, AClientThatHasGoneKeepsTheLimitOfQueuesBehindItsLastRemoval) {
     limit_queues(23);
     begin_script();
     for (const char* const name : {"fits", "exceeds"}) client.send(1, declaration_of(name));
+    exit_behind_change();
+    end_script();
+    EXPECT_TRUE(exists("fits"));
+    EXPECT_FALSE(exists("exceeds"));
+}
+
+TEST_P(ExitedScriptTest, AHurriedScriptDeclaresNoMoreQueuesThanTheLimit) {
+    limit_queues(23);
+    begin_script();
+    for (const Bytes& name : numbers(100, 24)) client.send(1, declaration_of(name));
     purge_and_close();
     client.drop();
     pass(100);
     end_script();
-    EXPECT_TRUE(exists("fits"));
-    EXPECT_FALSE(exists("exceeds"));
+    EXPECT_TRUE(exists("122"));
+    EXPECT_FALSE(exists("123"));
+}
+
+TEST_P(ExitedScriptTest, ADeletionAtAnotherNodeMakesRoomWithoutDelayingAPurge) {
+    limit_queues(23);
+    begin_script();
+    client.send(1, amqp::QueueDelete{.queue = "q", .no_wait = true});
+    for (const char* const name : {"a", "b"}) client.send(1, declaration_of(name));
+    expect_purge_at_exit();
+    EXPECT_TRUE(exists("b"));
+}
+
+TEST_P(ExitedScriptTest, APublishWaitsOnlyForAPendingBindingThatMatches) {
+    const auto binding = [](const Bytes& queue, const Bytes& key, bool no_wait) {
+        return amqp::QueueBind{
+            .queue = queue, .exchange = "amq.topic", .routing_key = key, .no_wait = no_wait};
+    };
+    client.call<amqp::QueueBindOk>(1, binding("0", "old.*", false));
+    begin_script();
+    client.send(1, binding("1", "new.*", true));
+    client.publish(1, "amq.topic", "old.job", "first");
+    client.publish(1, "amq.topic", "new.job", "second");
+    exit_behind_change();
+    EXPECT_EQ(entry(1, "0").here->order.ready(), 1U);
+    end_script();
+    EXPECT_EQ(rest("1"), std::vector<Bytes>{"second"});
+}
+
+TEST_P(ExitedScriptTest, AnExistingBindingIsNotProposedBehindTheUnbindOfAnotherOne) {
+    for (const char* const name : {"0", "1"}) bind(client, name, "amq.fanout");
+    begin_script();
+    client.send(1, amqp::QueueUnbind{.queue = "0", .exchange = "amq.fanout"});
+    client.send(1, amqp::QueueBind{.queue = "1", .exchange = "amq.fanout", .no_wait = true});
+    client.publish(1, "amq.fanout", "", "at once");
+    exit_behind_change();
+    EXPECT_EQ(entry(1, "1").here->order.ready(), 1U);
+    end_script();
 }
 
 TEST_P(ExitedScriptTest, AnAutoDeleteQueueDoesNotOutlastAClientThatHasGone) {
