@@ -226,11 +226,11 @@ amqp::AmqpResult<std::optional<MetadataCommand>> ExchangeMethods::plan(
             request.arguments};
     };
     if (!request.bind) return command(DeleteBinding{});
-    // The channel's own unbind may have yet to be applied.
-    if (bound && channel.pipeline &&
-        changes_.is_pending(std::get<DeleteBinding>(*command(DeleteBinding{}))))
-        return command(PutBinding{});
-    if (bound) return nothing;
+    // A binding that is about to be deleted counts as a new one, with all checks.
+    const auto is_going = [&] {
+        return changes_.is_pending(std::get<DeleteBinding>(*command(DeleteBinding{})));
+    };
+    if (bound && !(channel.pipeline && is_going())) return nothing;
     Done valid = source->check_binding(key);
     if (valid.has_value())
         valid = check_new_binding(session, *source, std::get<PutBinding>(*command(PutBinding{})));

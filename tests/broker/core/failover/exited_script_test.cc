@@ -342,5 +342,31 @@ TEST_P(ExitedScriptTest, TheAnswerToAnEarlierMethodDoesNotRepeatAPurge) {
     EXPECT_EQ(rest(), std::vector<Bytes>{"new"});
 }
 
+TEST(ExitedScript, ABindingBehindItsUnbindNeedsTheRightsForANewOne) {
+    SimClusterOptions options;
+    options.nodes = 3;
+    options.core.features.event_vhost = "/";
+    SimCluster nodes(options);
+    nodes.node(0).begin(ChangeDefinitions{{RaiseFeatureLevel{kFeatureLevel}}, {}});
+    SimClient& client = nodes.client(1);
+    const Bytes events(kEventExchange);
+    nodes.client(0).declare_queue(1, "elsewhere");
+    client.declare_queue(1, "audit");
+    client.call<amqp::QueueBindOk>(1, amqp::QueueBind{.queue = "audit", .exchange = events});
+    nodes.node(1).begin(ChangeDefinitions{{PutUser{"guest", "", {}}}, {}});
+    nodes.advance(Milliseconds{300});
+    nodes.stall(0, 1);
+    client.send(1, amqp::QueuePurge{.queue = "elsewhere", .no_wait = true});
+    client.send(1, amqp::QueueUnbind{.queue = "audit", .exchange = events});
+    client.send(1, amqp::QueueBind{.queue = "audit", .exchange = events, .no_wait = true});
+    nodes.run();
+    client.drop();
+    nodes.advance(Milliseconds{100});
+    nodes.unstall_all();
+    nodes.advance(Milliseconds{300});
+    const VirtualHost& vhost = *nodes.node(2).core().topology().find_vhost("/");
+    EXPECT_TRUE(vhost.find_exchange(events)->bindings().empty());
+}
+
 }  // namespace
 }  // namespace lvt::broker
