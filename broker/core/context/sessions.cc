@@ -27,16 +27,18 @@ bool may_have_dependents(const LaneCommand& command) {
            (!method_as<amqp::QueueDelete>(command) && !method_as<amqp::QueuePurge>(command));
 }
 
-/// The commands behind a method that has lacked a permission may depend on it, as on a declaration.
-/// A publish still runs, because its queue may exist, unless its client could get a confirm.
+/// The commands behind a method that has lacked a permission or a majority may depend on it. A
+/// publish still runs, because its queue may exist, unless its client could get a confirm.
 void drop_dependents(ChannelState& channel, bool is_stopping) {
     const SessionState& session = *channel.session;
     const bool may_confirm =
         channel.mode != ChannelMode::plain && (is_stopping || session.stats->awaits_close_ok);
-    const bool keeps_publishes = session.protocol == kAmqpProtocol && !may_confirm;
+    bool keeps_publishes = session.protocol == kAmqpProtocol && !may_confirm;
     std::erase_if(channel.deferred, [&](const LaneCommand& command) {
         const auto* const publish = std::get_if<Publish>(&command);
         if (publish) return !publish->is_will && !keeps_publishes;
+        // The later publishes would otherwise be stored without their commit.
+        if (method_as<amqp::TxSelect>(command)) keeps_publishes = false;
         return !std::holds_alternative<CloseChannel>(command);
     });
 }
@@ -195,6 +197,14 @@ void Sessions::drop_guarded(ChannelState& channel) {
 void Sessions::drop_removals(ChannelState& channel) {
     if (std::erase_if(channel.deferred, may_remove_messages) > 0)
         deny_close(key_of(channel), kNotDeleted);
+}
+
+bool Sessions::keep_only_publishes(ChannelState& channel) {
+    deny_close_for_deferred(*this, channel);
+    drop_dependents(channel, core_.stopping);
+    return std::ranges::any_of(channel.deferred, [](const LaneCommand& command) {
+        return std::holds_alternative<Publish>(command);
+    });
 }
 
 void Sessions::forget_session(const ChannelKey& key) {

@@ -163,6 +163,9 @@ public:
     void drop_guarded(ChannelState& channel);
     /// Drops the removals behind a guard whose node was lost, and denies the close if it had any.
     void drop_removals(ChannelState& channel);
+    /// Drops the commands that may depend on a change that has found no majority, and denies the
+    /// close if they store or acknowledge messages. Returns true if a publish is left.
+    bool keep_only_publishes(ChannelState& channel);
     /// Pauses the channel. resume() runs the command again, ahead of the deferred ones.
     void park(ChannelState& channel, LaneCommand command, ParkReason reason);
     /// Parks the command until the queue can deliver, or has read messages from the store.

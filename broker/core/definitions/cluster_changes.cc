@@ -343,7 +343,9 @@ void ClusterChanges::settle() {
 }
 
 void ClusterChanges::fail_overdue_proposals() {
-    for (Proposal& proposal : proposals_.pending()) {
+    // A channel that goes on or fails can add proposals, which would invalidate an iterator.
+    for (std::size_t at = 0; at < proposals_.pending().size(); ++at) {
+        Proposal& proposal = proposals_.pending()[at];
         if (proposal.deadline > core_.now.monotonic) break;
         Proposal::Action action = std::exchange(proposal.action, Proposal::Nothing{});
         if (auto* const client = std::get_if<Proposal::Client>(&action)) {
@@ -354,7 +356,15 @@ void ClusterChanges::fail_overdue_proposals() {
                 resume_client(*client, {});
                 continue;
             }
-            sessions_.fail(*channel, no_majority_error());
+            // A job may have been acknowledged on another channel, so its result must not be lost.
+            const SessionState& session = *channel->session;
+            const bool is_leaving = session.protocol == kAmqpProtocol && session.leaving_since;
+            if (!is_leaving || !sessions_.keep_only_publishes(*channel)) {
+                sessions_.fail(*channel, no_majority_error());
+            } else if (!client->is_pipelined) {
+                channel->awaits_proposal = false;
+                sessions_.resume(*channel);
+            }
         } else if (const auto* const admin = std::get_if<Proposal::AnswerAdmin>(&action)) {
             core_.output.answers.push_back(
                 {admin->id, {AdminOutcome::unavailable, "the cluster has no majority", 0}});

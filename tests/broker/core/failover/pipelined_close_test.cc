@@ -194,6 +194,36 @@ TEST_P(PipelinedCloseTest, AChangeThatIsOverdueFailsItsChannel) {
     EXPECT_EQ(client.expect<amqp::ChannelClose>().reply_code, 406);
 }
 
+TEST_P(PipelinedCloseTest, AChangeThatIsOverdueDropsThePurgesAndAcksButNotThePublishesBehindIt) {
+    ASSERT_TRUE(client.get(1, "jobs", false));
+    begin_script();
+    client.send(1, amqp::QueueBind{.queue = "1", .exchange = "amq.fanout", .no_wait = true});
+    client.publish(1, "", "0", "result");
+    client.send(1, amqp::QueuePurge{.queue = "0", .no_wait = true});
+    client.ack(1, 1);
+    client.send(0, amqp::ConnectionClose{});
+    pass(100);
+    nodes.unstall_all();
+    pass(6000);
+    end_script();
+    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
+    EXPECT_EQ(rest("0"), std::vector<Bytes>{"result"});
+    EXPECT_EQ(rest("jobs"), std::vector<Bytes>{"old"});
+}
+
+TEST_P(PipelinedCloseTest, TheResultOfAJobIsStoredBehindAnAwaitedChangeThatIsOverdue) {
+    nodes.hold_metadata(1, true);
+    client.send(1, amqp::QueueBind{.queue = "1", .exchange = "amq.fanout", .no_wait = true});
+    client.publish(1, "", "0", "result");
+    client.send(1, amqp::TxSelect{});
+    client.publish(1, "", "0", "uncommitted");
+    nodes.run();
+    client.drop();
+    pass(6000);
+    end_script();
+    EXPECT_EQ(rest("0"), std::vector<Bytes>{"result"});
+}
+
 TEST_P(PipelinedCloseTest, WithoutAMajorityOnlyTheFirstDeletionIsProposed) {
     nodes.node(1).core().note_voters({cluster::NodeId(2), cluster::NodeId(8), cluster::NodeId(9)});
     begin_script();
