@@ -157,7 +157,6 @@ leveret_library(leveret_core CORE_HEADERS
         definitions/new_features.cc
         definitions/deletion_fence.cc
         definitions/pending_limits.cc
-        definitions/pending_objects.cc
         definitions/proposals.cc
         failover/consumer_takeover.cc
         failover/shard_leaders.cc

@@ -10,10 +10,11 @@
 namespace lvt::broker {
 namespace {
 
+/// Returns the method if nobody reads a reply to it.
 template <class M>
-const M* without_reply(const LaneCommand& command) {
+const M* unanswered(const LaneCommand& command, const ChangePipeline::Rules& rules) {
     const M* const method = method_as<M>(command);
-    return method && method->no_wait ? method : nullptr;
+    return method && (method->no_wait || rules.is_client_gone) ? method : nullptr;
 }
 
 bool is_auto_delete(const VirtualHost& vhost, ByteView name) {
@@ -27,153 +28,189 @@ bool has_dead_letters(const VirtualHost& vhost, ByteView name) {
     return queue && queue->settings.dead_letter_exchange;
 }
 
-/// The destination is left out, because only a match matters.
-template <class Bind>
-BindingKey key_of_binding(const Bind& method) {
-    return {true, {}, method.routing_key, Bytes(method.arguments.bytes())};
-}
-
-bool may_acknowledge(const LaneCommand& command) {
-    return std::holds_alternative<Settle>(command) || method_as<amqp::TxCommit>(command);
-}
-
-/// Returns true if the script has a command that `matches`. `known` keeps that result for the next
-/// call, which the caller makes before each command.
-bool leads_to(
-    const std::list<LaneCommand>& script, bool (*matches)(const LaneCommand&),
-    std::optional<bool>& known) {
-    if (matches(script.front())) {
-        known.reset();
-        return true;
-    }
-    if (!known) known = std::ranges::any_of(script, matches);
-    return *known;
+template <class Binding>
+std::pair<Bytes, BindingKey> identity_of(const Binding& binding) {
+    return {
+        binding.source,
+        {binding.to_queue,
+         binding.destination,
+         binding.routing_key,
+         Bytes(binding.arguments.bytes())}};
 }
 
 }  // namespace
 
-ChangePipeline::Method ChangePipeline::describe_publish(const Message& message) {
-    const ByteView exchange = message.exchange();
-    if (exchange.empty()) return {.names = {Name{Kind::queue, message.routing_key()}}};
-    return {.names = {Name{Kind::exchange, exchange}}};
-}
-
 ChangePipeline::Method ChangePipeline::describe_binding(
-    std::vector<Name> names, BindingKey key, const VirtualHost& vhost, Rules rules) {
+    std::vector<Name> names, const VirtualHost& vhost, const Rules& rules) {
     const bool keeps_exchange = std::ranges::any_of(names, [&](const Name& name) {
         return name.first == Kind::exchange && is_auto_delete(vhost, name.second);
     });
-    const Exchange* const source = vhost.find_exchange(names.back().second);
     return {
         keeps_exchange ? kBinds | kKeepsExchange : kBinds,
         keeps_exchange || rules.is_near_limit ? kRemoves : kUnbinds,
-        std::move(names),
-        std::nullopt,
-        std::move(key),
-        source ? source->type() : ExchangeType::fanout};
+        std::move(names)};
 }
 
 /// Returns nothing for a command that may depend on any change, such as a commit.
 std::optional<ChangePipeline::Method> ChangePipeline::describe(
-    const LaneCommand& command, const VirtualHost& vhost, Rules rules) {
+    const LaneCommand& command, const VirtualHost& vhost, const Rules& rules) {
     const auto queue = [](ByteView name) { return Name{Kind::queue, without_line_ends(name)}; };
     const auto exchange = [](ByteView name) {
         return Name{Kind::exchange, without_line_ends(name)};
     };
-    if (const auto* const publish = std::get_if<Publish>(&command); publish && rules.may_hurry)
-        return describe_publish(*publish->message);
     const Effects changes_count = rules.is_near_limit ? kDeclares | kRemoves : kNoEffect;
     // A script may remove the routes to a queue so that the queue stays empty.
-    if (const auto* const m = without_reply<amqp::QueuePurge>(command))
+    if (const auto* const m = unanswered<amqp::QueuePurge>(command, rules))
         return Method{kNoEffect, kRemovesRoute, {queue(m->queue)}};
-    if (const auto* const m = without_reply<amqp::QueueDelete>(command)) {
+    if (const auto* const m = unanswered<amqp::QueueDelete>(command, rules)) {
         // The client can still learn that the deletion has failed.
-        if ((m->if_empty || m->if_unused) && !rules.may_hurry) return std::nullopt;
+        if ((m->if_empty || m->if_unused) && !rules.is_client_gone) return std::nullopt;
         const Name name = queue(m->queue);
         const Effects effect = has_dead_letters(vhost, name.second) ? kRemovesRoute : kDeletesQueue;
         // Another node may propose the deletion, which could then overtake a new binding.
         return Method{effect, kBinds, {name}, name};
     }
     // A script may use an exclusive queue as a lock.
-    if (const auto* const m = without_reply<amqp::QueueDeclare>(command); m && !m->exclusive)
+    if (const auto* const m = unanswered<amqp::QueueDeclare>(command, rules); m && !m->exclusive) {
+        if (m->passive) return Method{kNoEffect, changes_count, {queue(m->queue)}};
         return Method{kDeclares, changes_count, {queue(m->queue)}, queue(m->queue)};
-    if (const auto* const m = without_reply<amqp::ExchangeDeclare>(command)) {
+    }
+    if (const auto* const m = unanswered<amqp::ExchangeDeclare>(command, rules)) {
         const Name name = exchange(m->exchange);
         const Effects deletes_old = is_auto_delete(vhost, name.second) ? kRemoves : kNoEffect;
+        if (m->passive) return Method{kNoEffect, changes_count | deletes_old, {name}};
         return Method{kDeclares, changes_count | deletes_old, {name}, name};
     }
-    if (const auto* const m = without_reply<amqp::QueueBind>(command))
-        return describe_binding(
-            {queue(m->queue), exchange(m->exchange)}, key_of_binding(*m), vhost, rules);
-    if (const auto* const m = without_reply<amqp::ExchangeBind>(command))
-        return describe_binding(
-            {exchange(m->destination), exchange(m->source)}, key_of_binding(*m), vhost, rules);
-    if (const auto* const m = without_reply<amqp::ExchangeUnbind>(command)) {
+    if (const auto* const m = unanswered<amqp::QueueBind>(command, rules))
+        return describe_binding({queue(m->queue), exchange(m->exchange)}, vhost, rules);
+    if (const auto* const m = unanswered<amqp::ExchangeBind>(command, rules))
+        return describe_binding({exchange(m->destination), exchange(m->source)}, vhost, rules);
+    if (const auto* const m = unanswered<amqp::ExchangeUnbind>(command, rules)) {
         return Method{
             kRemovesRoute | kUnbinds, kBinds, {exchange(m->destination), exchange(m->source)}};
     }
-    if (const auto* const m = without_reply<amqp::ExchangeDelete>(command); m && !m->if_unused)
+    if (const auto* const m = unanswered<amqp::ExchangeDelete>(command, rules); m && !m->if_unused)
         return Method{
             kRemovesRoute, kKeepsExchange, {exchange(m->exchange)}, exchange(m->exchange)};
     return std::nullopt;
 }
 
-/// A late removal would take the messages of the next program. A late end of the connection would
-/// do that too, or lock it out. But an ack must not overtake the publish of its job's result.
-bool ChangePipeline::must_hurry(const std::list<LaneCommand>& script) {
-    const bool has_ack = leads_to(script, may_acknowledge, has_ack_);
-    return leads_to(script, may_remove_messages, has_removal_) || (holds_queues_ && !has_ack);
+bool ChangePipeline::exists(const VirtualHost& vhost, const Name& name) {
+    if (name.first == Kind::queue) return vhost.find_queue(name.second) != nullptr;
+    return vhost.find_exchange(name.second) != nullptr;
 }
 
-bool ChangePipeline::needs_pending_binding(const LaneCommand& command) const {
-    const auto* const publish = std::get_if<Publish>(&command);
-    if (!publish) return false;
-    const auto routes = pending_routes_.find(publish->message->exchange());
-    if (routes == pending_routes_.end()) return false;
-    const Exchange& exchange = routes->second;
-    const ExchangeType type = exchange.type();
-    // With any other type, each binding can change the route of each message.
-    if (type != ExchangeType::direct && type != ExchangeType::topic &&
-        type != ExchangeType::headers)
-        return true;
-    std::vector<Destination> matches;
-    exchange.match(*publish->message, {}, 0, matches);
-    return !matches.empty();
+bool ChangePipeline::is_yet_to_create(const VirtualHost& vhost, const Name& name) const {
+    const auto pending = pending_.names.find(name);
+    return pending != pending_.names.end() && pending->second && !exists(vhost, name);
 }
 
-bool ChangePipeline::admit(
-    const std::list<LaneCommand>& script, const VirtualHost& vhost, Rules rules) {
-    admitted_ = describe(script.front(), vhost, rules);
-    is_hurried_ = rules.may_hurry && must_hurry(script);
-    // The empty name stands for a new queue, or for the one that was declared last.
-    const bool has_empty_name =
-        admitted_ && std::ranges::any_of(admitted_->names, &Bytes::empty, &Name::second);
-    const auto is_pending = [this](const Name& name) { return pending_names_.contains(name); };
-    const bool names_pending = admitted_ && std::ranges::any_of(admitted_->names, is_pending);
-    if (rules.may_hurry) {
-        if (!admitted_) admitted_ = Method{.effect = kAnyEffect};
-        if (is_hurried_ || rules.declaration == Declaration::repeats) return true;
-        if (rules.declaration == Declaration::needs_deletions) return pending_effects_ == kNoEffect;
-        if (needs_pending_binding(script.front())) return false;
-        return !names_pending && !(has_empty_name && (pending_effects_ & kDeclares) != 0);
+/// Returns true if the admitted command declares an object that neither exists nor is pending.
+bool ChangePipeline::admitted_creates(const VirtualHost& vhost) const {
+    if (!admitted_ || admitted_->effect != kDeclares) return false;
+    const Name& name = admitted_->names.front();
+    return name.second.empty() || (!exists(vhost, name) && !is_yet_to_create(vhost, name));
+}
+
+bool ChangePipeline::would_be_lost(const Publish& publish, VirtualHost& vhost) const {
+    const Message& message = *publish.message;
+    if (message.exchange().empty())
+        return is_yet_to_create(vhost, {Kind::queue, Bytes(message.routing_key())});
+    Exchange* const exchange = vhost.find_exchange(message.exchange());
+    if (!exchange) return is_yet_to_create(vhost, {Kind::exchange, Bytes(message.exchange())});
+    if ((pending_.effects & kBinds) == 0) return false;
+    Route route;
+    if (publish.more_keys)
+        vhost.route(exchange, message, route, *publish.more_keys);
+    else
+        vhost.route(exchange, message, route);
+    return route.empty();
+}
+
+/// Returns true if the command would fail or have no effect before the pending changes are applied.
+bool ChangePipeline::needs_pending_change(const LaneCommand& command, VirtualHost& vhost) const {
+    if (const auto* const publish = std::get_if<Publish>(&command))
+        return would_be_lost(*publish, vhost);
+    if (!admitted_ || may_remove_messages(command)) return false;
+    if (admitted_->effect == kDeclares) {
+        const auto pending = pending_.names.find(admitted_->names.front());
+        return pending != pending_.names.end() && !pending->second && exists(vhost, pending->first);
     }
-    if (has_empty_name) admitted_.reset();
-    if (!admitted_) return pending_effects_ == kNoEffect;
-    return !names_pending && (admitted_->depends_on & pending_effects_) == 0;
+    return std::ranges::any_of(admitted_->names, [&](const Name& name) {
+        // The empty name stands for the queue that was declared last.
+        return name.second.empty() ? pending_.created.contains(Kind::queue)
+                                   : is_yet_to_create(vhost, name);
+    });
 }
 
-bool ChangePipeline::add_admitted() {
-    std::optional<Method> method = std::exchange(admitted_, std::nullopt);
+ChangePipeline::Verdict ChangePipeline::admit_in_order() {
+    // The empty name stands for a new queue, or for the one that was declared last.
+    if (admitted_ && std::ranges::any_of(admitted_->names, &Bytes::empty, &Name::second))
+        admitted_.reset();
+    if (!admitted_) return pending_.effects == kNoEffect ? Verdict::runs : Verdict::waits;
+    const auto is_pending = [this](const Name& name) { return pending_.names.contains(name); };
+    const bool depends = std::ranges::any_of(admitted_->names, is_pending) ||
+                         (admitted_->depends_on & pending_.effects) != 0;
+    return depends ? Verdict::waits : Verdict::runs;
+}
+
+ChangePipeline::Verdict ChangePipeline::admit(
+    const std::list<LaneCommand>& script, VirtualHost& vhost, const Rules& rules) {
+    admitted_ = describe(script.front(), vhost, rules);
+    is_hurried_ = false;
+    if (!rules.is_client_gone || pace_ == Pace::in_order) return admit_in_order();
+    const bool needs_change = !has_overtaken_ && needs_pending_change(script.front(), vhost);
+    const bool creates = admitted_creates(vhost);
+    const bool may_exceed_limit = creates && rules.is_near_limit && pending_.effects != kNoEffect;
+    if (pace_ == Pace::undecided && (needs_change || may_exceed_limit || has_waited_)) {
+        // A late removal would take the messages of the next program. A late end of the connection
+        // would do that too, or lock it out.
+        const bool must_hurry = holds_queues_ || std::ranges::any_of(script, may_remove_messages);
+        pace_ = must_hurry ? Pace::at_once : Pace::in_order;
+        if (!must_hurry) return pending_.effects == kNoEffect ? admit_in_order() : Verdict::waits;
+    }
+    if (creates) {
+        // Only the script's own objects count, because the others may be about to be deleted.
+        const Kind kind = admitted_->names.front().first;
+        const auto created = pending_.created.find(kind);
+        const std::uint64_t limit = kind == Kind::queue ? rules.queues_max : rules.exchanges_max;
+        if (created != pending_.created.end() && created->second >= limit) return Verdict::waits;
+    }
+    is_hurried_ = true;
+    if (!admitted_) admitted_ = Method{.effect = kOtherEffect};
+    has_overtaken_ |= needs_change;
+    return needs_change ? Verdict::overtakes : Verdict::runs;
+}
+
+bool ChangePipeline::add_admitted(const ChangeDefinitions& request) {
+    const std::optional<Method> method = std::exchange(admitted_, std::nullopt);
     if (!method || method->effect == kNoEffect) return false;
-    pending_effects_ |= method->effect;
-    if (method->changed) pending_names_.insert(std::move(*method->changed));
-    if (method->binding) {
-        const Bytes& source = method->names.back().second;
-        Exchange& routes =
-            pending_routes_.try_emplace(source, source, method->source_type).first->second;
-        routes.bind(std::move(*method->binding), {});
+    pending_.effects |= method->effect;
+    if (const std::optional<Name>& name = method->changed) {
+        const bool declares = method->effect == kDeclares;
+        const bool is_new = pending_.names.insert_or_assign(*name, declares).second;
+        if (declares && (is_new || name->second.empty())) ++pending_.created[name->first];
+    }
+    for (const MetadataCommand& command : request.commands) {
+        if (const auto* const binding = std::get_if<PutBinding>(&command))
+            pending_.bindings[identity_of(*binding)] = true;
+        if (const auto* const deletion = std::get_if<DeleteBinding>(&command))
+            pending_.bindings[identity_of(*deletion)] = false;
     }
     return true;
+}
+
+std::optional<bool> ChangePipeline::will_be_bound(
+    const Bytes& source, const BindingKey& key) const {
+    const auto pending = pending_.bindings.find({source, key});
+    if (pending == pending_.bindings.end()) return std::nullopt;
+    return pending->second;
+}
+
+void ChangePipeline::clear() {
+    pending_ = {};
+    admitted_.reset();
+    has_waited_ = true;
 }
 
 }  // namespace lvt::broker

@@ -3,6 +3,7 @@
 // that awaited each would outlast its client, and its purge would take the next program's messages.
 #pragma once
 
+#include "broker/core/api/admin_request.h"
 #include "broker/core/api/command.h"
 #include "broker/core/topology/exchange.h"
 
@@ -10,7 +11,6 @@
 #include <list>
 #include <map>
 #include <optional>
-#include <set>
 #include <utility>
 #include <vector>
 
@@ -20,30 +20,39 @@ class VirtualHost;
 
 class ChangePipeline {
 public:
-    /// This tells how a declaration relates to the node's pending changes. Any other command fits.
-    enum class Declaration : std::uint8_t { repeats, fits, needs_deletions, exceeds_limit };
     /// These circumstances decide which commands wait.
     struct Rules {
-        /// The client has gone, and the next command cannot exceed a limit by running at once.
-        bool may_hurry = false;
-        Declaration declaration = Declaration::fits;
+        bool is_client_gone = false;
         /// The pending proposals could reach a limit of queues, exchanges or memory.
         bool is_near_limit = false;
+        /// These are the lowest limits that apply to the virtual host.
+        std::uint64_t queues_max = 0;
+        std::uint64_t exchanges_max = 0;
+    };
+    enum class Verdict : std::uint8_t {
+        runs,
+        waits,
+        /// The command runs ahead of a change that it needs, so the result of a job may be lost.
+        /// A script gets this verdict at most once.
+        overtakes
     };
 
-    /// If the connection holds queues, the next program needs its end as much as a removal.
+    /// If the connection holds queues or messages, the next program may need it to end at once.
     explicit ChangePipeline(bool holds_queues) : holds_queues_(holds_queues) {}
 
-    /// Returns true if the first command of the script is to run now. While the client awaits its
-    /// close, that command must be independent of all pending changes. Once the client has gone, it
-    /// waits only if it names what a pending change alters, and if no removal would wait behind it.
-    bool admit(const std::list<LaneCommand>& script, const VirtualHost& vhost, Rules rules);
-    /// Returns true if the admitted command must not wait, because the next program is affected.
+    /// Judges the first command of the script. While the client awaits its close, that command
+    /// waits for each pending change on which it could depend. Once the client has gone, the script
+    /// runs at once, until a command needs a pending change. The rest then waits in the same way,
+    /// unless the delay could cost the next program its messages.
+    Verdict admit(const std::list<LaneCommand>& script, VirtualHost& vhost, const Rules& rules);
+    /// Returns true if the admitted command must not wait for anything.
     bool is_admitted_hurried() const { return is_hurried_; }
     /// Adds the change that the admitted command proposes. Returns false if it must be awaited.
-    bool add_admitted();
+    bool add_admitted(const ChangeDefinitions& request);
+    /// Tells whether the binding will exist, or returns nothing if no pending change names it.
+    std::optional<bool> will_be_bound(const Bytes& source, const BindingKey& key) const;
     /// Forgets the pending changes, because the channel awaits a later one.
-    void clear() { *this = ChangePipeline(holds_queues_); }
+    void clear();
 
 private:
     /// Each effect of a change is one bit.
@@ -56,9 +65,11 @@ private:
     /// A new binding keeps an auto-delete exchange, which a removal could otherwise take with it.
     static constexpr Effects kKeepsExchange = 16;
     static constexpr Effects kUnbinds = 32;
+    static constexpr Effects kOtherEffect = 64;
     static constexpr Effects kRemoves = kDeletesQueue | kRemovesRoute;
-    static constexpr Effects kAnyEffect = ~kNoEffect;
 
+    /// This says how the script of a client that has gone runs. It is decided only once.
+    enum class Pace : std::uint8_t { undecided, in_order, at_once };
     enum class Kind : std::uint8_t { queue, exchange };
     using Name = std::pair<Kind, Bytes>;
     struct Method {
@@ -69,28 +80,33 @@ private:
         std::vector<Name> names;
         /// The method creates or deletes this object.
         std::optional<Name> changed;
-        /// The method adds this binding to the exchange that it names last, which has this type.
-        std::optional<BindingKey> binding;
-        ExchangeType source_type = ExchangeType::fanout;
     };
+    struct Pending {
+        Effects effects = kNoEffect;
+        /// These tell whether each object will exist after the changes.
+        std::map<Name, bool> names;
+        std::map<std::pair<Bytes, BindingKey>, bool> bindings;
+        std::map<Kind, std::uint64_t> created;
+    };
+
     static std::optional<Method> describe(
-        const LaneCommand& command, const VirtualHost& vhost, Rules rules);
-    static Method describe_publish(const Message& message);
+        const LaneCommand& command, const VirtualHost& vhost, const Rules& rules);
     static Method describe_binding(
-        std::vector<Name> names, BindingKey key, const VirtualHost& vhost, Rules rules);
-    bool needs_pending_binding(const LaneCommand& command) const;
-    bool must_hurry(const std::list<LaneCommand>& script);
+        std::vector<Name> names, const VirtualHost& vhost, const Rules& rules);
+    static bool exists(const VirtualHost& vhost, const Name& name);
+    Verdict admit_in_order();
+    bool is_yet_to_create(const VirtualHost& vhost, const Name& name) const;
+    bool admitted_creates(const VirtualHost& vhost) const;
+    bool needs_pending_change(const LaneCommand& command, VirtualHost& vhost) const;
+    bool would_be_lost(const Publish& publish, VirtualHost& vhost) const;
 
     bool holds_queues_;
-    /// These results hold until the next such command, so that a long script is searched only once.
-    std::optional<bool> has_removal_;
-    std::optional<bool> has_ack_;
+    bool has_waited_ = false;
+    bool has_overtaken_ = false;
+    Pace pace_ = Pace::undecided;
     std::optional<Method> admitted_;
     bool is_hurried_ = false;
-    Effects pending_effects_ = kNoEffect;
-    std::set<Name> pending_names_;
-    /// Each of these stands for the exchange of its name, and has only the pending bindings.
-    std::map<Bytes, Exchange, std::less<>> pending_routes_;
+    Pending pending_;
 };
 
 }  // namespace lvt::broker

@@ -49,7 +49,7 @@ void remember_deletions(CoreContext& core, const ChangeDefinitions& request) {
     }
 }
 
-/// Returns true if the connection owns a queue or has consumed from one, or is about to.
+/// Returns true if the connection owns a queue, consumes from one or holds a message, or is about to.
 bool holds_queues(const SessionState& session) {
     const auto takes_hold = [](const LaneCommand& command) {
         const auto* const declare = method_as<amqp::QueueDeclare>(command);
@@ -58,11 +58,21 @@ bool holds_queues(const SessionState& session) {
     };
     const auto holds = [&takes_hold](const auto& one) {
         const ChannelState& channel = *one.second;
-        return !channel.consumers.empty() ||
-               (channel.remote && !channel.remote->consumers.empty()) ||
+        const RemoteChannel* const remote = channel.remote.get();
+        return !channel.consumers.empty() || channel.gets.count() > 0 ||
+               (remote && (!remote->consumers.empty() || !remote->gets.empty() ||
+                           remote->awaits<amqp::BasicGet>())) ||
                std::ranges::any_of(channel.deferred, takes_hold);
     };
     return !session.exclusive_queues.empty() || std::ranges::any_of(session.channels, holds);
+}
+
+/// The jobs are delivered again. The commits stay, because they also store publishes.
+void drop_acks(ChannelState& channel) {
+    channel.transaction.settles.clear();
+    std::erase_if(channel.deferred, [](const LaneCommand& command) {
+        return std::holds_alternative<Settle>(command);
+    });
 }
 
 /// Returns true if the close waits only for pipelined changes, and its client has gone meanwhile.
@@ -133,14 +143,14 @@ bool ClusterChanges::wait_for_pipeline(ChannelState& channel) {
     if (session.closing || !session.vhost) return false;
     // Each of the other nodes may have proposed as much as this one.
     const std::size_t proposed = proposals_.pending().size() * (peers_.all().size() + 1);
-    const ChangePipeline::Declaration declaration =
-        judge_declaration(core_, *session.vhost, proposals_.objects(), channel.deferred.front());
     const ChangePipeline::Rules rules{
-        .may_hurry = !session.stats->awaits_close_ok &&
-                     declaration != ChangePipeline::Declaration::exceeds_limit,
-        .declaration = declaration,
-        .is_near_limit = is_near_limit(core_, *session.vhost, proposed)};
-    if (channel.pipeline->admit(channel.deferred, *session.vhost, rules)) return false;
+        .is_client_gone = !session.stats->awaits_close_ok,
+        .is_near_limit = is_near_limit(core_, *session.vhost, proposed),
+        .queues_max = lowest_queue_limit(core_, *session.vhost),
+        .exchanges_max = core_.options.rules.limits.exchanges.value_or(kNoLimit)};
+    const auto verdict = channel.pipeline->admit(channel.deferred, *session.vhost, rules);
+    if (verdict == ChangePipeline::Verdict::overtakes) drop_acks(channel);
+    if (verdict != ChangePipeline::Verdict::waits) return false;
     await_earlier_changes(channel, {});
     return true;
 }
@@ -399,7 +409,7 @@ void ClusterChanges::propose_for(
         const bool may_overlap =
             !channel.session->stats->awaits_close_ok ||
             (peers_.reaches_majority() && proposals_.pending().size() < kPipelinedProposalsMax);
-        if (may_overlap && channel.pipeline->add_admitted()) {
+        if (may_overlap && channel.pipeline->add_admitted(request)) {
             client.is_pipelined = true;
             channel.session->last_pipelined = propose(request, std::move(client));
             return;

@@ -62,10 +62,6 @@ public:
     bool can_judge(const QueueEntry& entry) const;
     /// Returns true if a conditional deletion must wait, as it must in each change of leader.
     bool must_wait_to_judge(const Queue& queue, bool if_unused) const;
-    /// Returns true if this node has proposed the deletion, and has yet to apply it.
-    bool is_pending(const DeleteBinding& deletion) const {
-        return proposals_.objects().contains(PendingObjects::object_of(deletion));
-    }
     /// Makes the connection's close wait for all that this node has proposed so far.
     void await_proposals(SessionState& session);
     /// Returns true, and parks the close, while the connection has unanswered proposals.

@@ -2,7 +2,6 @@
 #pragma once
 
 #include "broker/core/api/admin_request.h"
-#include "broker/core/definitions/pending_objects.h"
 #include "broker/core/queue/queue.h"
 #include "protocol/amqp/method.h"
 
@@ -49,8 +48,6 @@ struct Proposal {
     MemoryShare memory = {};
     /// This is the queue of a fenced deletion, or 0.
     storage::QueueUid fenced_queue = {};
-    /// The request creates or deletes this object.
-    std::optional<PendingObjects::Object> object = {};
 };
 
 /// One that this node has carried out. Its answer waits for the other nodes, since the client may turn to one of them next.

@@ -72,17 +72,13 @@ std::uint64_t Proposals::propose(const ChangeDefinitions& request, Proposal::Act
         if (const auto delays = place_delay_queue(core_.topology, which, *exchange)) add(*delays);
     }
     submit(std::move(bytes), std::move(action));
-    Proposal& last = pending_.back();
-    last.fenced_queue = fenced_queue(request);
-    last.object = PendingObjects::object_of(core_.topology, request);
-    if (last.object) objects_.add(*last.object);
+    pending_.back().fenced_queue = fenced_queue(request);
     return last_number_;
 }
 
 Proposal Proposals::take_first() {
     Proposal first = std::move(pending_.front());
     pending_.pop_front();
-    if (first.object) objects_.remove(*first.object);
     return first;
 }
 

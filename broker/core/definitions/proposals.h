@@ -23,7 +23,6 @@ public:
     std::uint64_t propose(const ChangeDefinitions& request, Proposal::Action action);
     /// The proposals that are not applied yet. Their numbers ascend without gaps.
     std::deque<Proposal>& pending() { return pending_; }
-    const PendingObjects& objects() const { return objects_; }
     /// Removes the first pending proposal, which has been applied.
     Proposal take_first();
     bool is_applied(std::uint64_t number) const {
@@ -34,7 +33,6 @@ private:
     CoreContext& core_;
     std::uint64_t last_number_ = 0;
     std::deque<Proposal> pending_;
-    PendingObjects objects_;
 };
 
 }  // namespace lvt::broker

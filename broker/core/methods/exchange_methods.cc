@@ -212,7 +212,9 @@ amqp::AmqpResult<std::optional<MetadataCommand>> ExchangeMethods::plan(
         request.destination,
         Bytes(request.routing_key),
         Bytes(request.arguments.bytes())};
-    const bool bound = source->bindings().contains(key);
+    const std::optional<bool> pending =
+        channel.pipeline ? channel.pipeline->will_be_bound(source->name(), key) : std::nullopt;
+    const bool bound = pending.value_or(source->bindings().contains(key));
     if (!request.bind && !bound) return nothing;
     const QueueEntry* const queue = destination.queue;
     if (queue && is_locked(*queue, session)) return locked(*queue);
@@ -226,11 +228,7 @@ amqp::AmqpResult<std::optional<MetadataCommand>> ExchangeMethods::plan(
             request.arguments};
     };
     if (!request.bind) return command(DeleteBinding{});
-    // A binding that is about to be deleted counts as a new one, with all checks.
-    const auto is_going = [&] {
-        return changes_.is_pending(std::get<DeleteBinding>(*command(DeleteBinding{})));
-    };
-    if (bound && !(channel.pipeline && is_going())) return nothing;
+    if (bound) return nothing;
     Done valid = source->check_binding(key);
     if (valid.has_value())
         valid = check_new_binding(session, *source, std::get<PutBinding>(*command(PutBinding{})));

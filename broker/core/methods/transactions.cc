@@ -250,7 +250,13 @@ void Transactions::commit(ChannelState& channel) {
         transaction.answers = std::make_shared<RemoteWait>();
     if (!transaction.under_way && channel.session->vhost) {
         // This is the second half of commit_publishes_first(), or a close has stopped waiting.
-        const RemoteWaitPtr& answers = transaction.answers;
+        RemoteWaitPtr& answers = transaction.answers;
+        if (answers && answers->then && channel.pipeline &&
+            !channel.session->stats->awaits_close_ok) {
+            // A client that has gone cannot learn of a failure, so only its acks are dropped.
+            transaction.settles.clear();
+            answers = std::make_shared<RemoteWait>();
+        }
         const bool has_acks = !transaction.settles.empty();
         if (has_acks && answers && (answers->refused || answers->then)) return refuse(channel);
         const Forecast outcome = commits_wholly(channel) ? forecast(channel) : Forecast::accepted;

@@ -16,6 +16,18 @@ namespace {
 
 constexpr std::size_t kDefaultUserSaltBytes = 4;
 
+std::uint64_t count_all_queues(const Topology& topology) {
+    std::uint64_t count = 0;
+    for (const auto& [name, vhost] : topology.vhosts()) count += vhost->queues().size();
+    return count;
+}
+
+std::uint64_t count_all_exchanges(const Topology& topology) {
+    std::uint64_t count = 0;
+    for (const auto& [name, vhost] : topology.vhosts()) count += vhost->exchanges().size();
+    return count;
+}
+
 Bytes queue_limit_text(ByteView name, std::uint64_t limit) {
     return fmt::format(
         "cannot declare queue '{}': queue limit in cluster ({}) is reached", name, limit);
@@ -106,18 +118,6 @@ amqp::AmqpResult<void> check_new_exchange(
     if (limits.exchanges && count_all_exchanges(topology) >= *limits.exchanges)
         return forbidden_by_configuration(exchange_limit_text(vhost, name, *limits.exchanges));
     return {};
-}
-
-std::uint64_t count_all_queues(const Topology& topology) {
-    std::uint64_t count = 0;
-    for (const auto& [name, vhost] : topology.vhosts()) count += vhost->queues().size();
-    return count;
-}
-
-std::uint64_t count_all_exchanges(const Topology& topology) {
-    std::uint64_t count = 0;
-    for (const auto& [name, vhost] : topology.vhosts()) count += vhost->exchanges().size();
-    return count;
 }
 
 bool could_reach_limit(const Topology& topology, const ResourceLimits& limits, std::size_t more) {

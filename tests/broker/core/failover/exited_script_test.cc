@@ -136,7 +136,7 @@ TEST_P(ExitedScriptTest, ADeletionAtAnotherNodeMakesRoomWithoutDelayingAPurge) {
     EXPECT_TRUE(exists("b"));
 }
 
-TEST_P(ExitedScriptTest, APublishWaitsOnlyForAPendingBindingThatMatches) {
+TEST_P(ExitedScriptTest, APublishWaitsOnlyIfItWouldReachNoQueue) {
     const auto binding = [](const Bytes& queue, const Bytes& key, bool no_wait) {
         return amqp::QueueBind{
             .queue = queue, .exchange = "amq.topic", .routing_key = key, .no_wait = no_wait};
@@ -201,17 +201,52 @@ TEST_P(ExitedScriptTest, AnExclusiveQueueDoesNotOutlastAClientThatHasGone) {
     end_script();
 }
 
-TEST_P(ExitedScriptTest, AWorkerThatHasGoneStoresTheResultOfTheJobThatItAcknowledges) {
-    client.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "lock", .exclusive = true});
+TEST_P(ExitedScriptTest, AJobStaysIfTheResultOfAWorkerThatHasGoneOvertakesItsQueue) {
     ASSERT_TRUE(client.get(1, "jobs", false));
     begin_script();
     client.send(1, declaration_of("results"));
     client.publish(1, "", "results", "result");
     client.send(1, amqp::BasicAck{.delivery_tag = 1});
     exit_behind_change();
+    EXPECT_EQ(entry(1, "jobs").here->order.ready(), 1U);
     end_script();
-    EXPECT_EQ(rest("results"), std::vector<Bytes>{"result"});
-    EXPECT_TRUE(rest("jobs").empty());
+    EXPECT_TRUE(exists("results"));
+}
+
+TEST_P(ExitedScriptTest, APublishThatReachesAQueueDoesNotWaitForAnotherBinding) {
+    bind(client, "0", "amq.fanout");
+    begin_script();
+    client.send(1, amqp::QueueBind{.queue = "1", .exchange = "amq.fanout", .no_wait = true});
+    client.publish(1, "amq.fanout", "", "at once");
+    exit_behind_change();
+    EXPECT_EQ(entry(1, "0").here->order.ready(), 1U);
+    end_script();
+}
+
+TEST_P(ExitedScriptTest, AScriptWithAPurgeRunsWhollyAtOnce) {
+    const amqp::ExchangeDeclare declaration{.exchange = "y", .type = "fanout", .no_wait = true};
+    client.send(1, declaration);
+    pass(100);
+    begin_script();
+    client.send(1, amqp::ExchangeDelete{.exchange = "y", .no_wait = true});
+    client.send(1, declaration);
+    client.send(1, amqp::QueuePurge{.queue = "jobs", .no_wait = true});
+    client.publish(1, "y", "", "unroutable");
+    client.publish(1, "", "jobs", "new");
+    exit_behind_change();
+    end_script();
+    EXPECT_EQ(rest("jobs"), std::vector<Bytes>{"new"});
+}
+
+TEST_P(ExitedScriptTest, AClientThatHasGoneCanUnbindBehindItsBinding) {
+    begin_script();
+    client.send(1, amqp::QueueBind{.queue = "0", .exchange = "amq.fanout", .no_wait = true});
+    client.send(1, amqp::QueueUnbind{.queue = "0", .exchange = "amq.fanout"});
+    exit_behind_change();
+    end_script();
+    nodes.client(1).publish(1, "amq.fanout", "", "new");
+    pass(100);
+    EXPECT_TRUE(rest("0").empty());
 }
 
 TEST_P(ExitedScriptTest, ARepeatedDeclarationOfAClientThatHasGoneDoesNotDelayTheNextCommand) {

@@ -200,13 +200,26 @@ TEST_P(CommitBeforeClose, TheCommitOfAClientThatGivesUpItsCloseAwaitsNoEarlierMe
     EXPECT_TRUE(rest("jobs").empty());
 }
 
-TEST_P(CommitBeforeClose, TheCommitOfAClientThatHasExitedWaitsForItsDeletion) {
+TEST_P(CommitBeforeClose, TheCommandsBehindTheUnfinishedCommitOfAnExitedClientStillRun) {
+    nodes.client(1).declare_queue(1, "scratch");
+    finish_jobs(1);
+    client.send(1, amqp::QueuePurge{.queue = "scratch", .no_wait = true});
+    client.publish(1, "", "scratch", "later");
+    client.send(1, amqp::TxCommit{});
+    nodes.run();
+    client.drop();
+    pass(200);
+    expect_depths(3, 1);
+    EXPECT_EQ(rest("scratch"), std::vector<Bytes>{"later"});
+}
+
+TEST_P(CommitBeforeClose, AJobStaysIfTheResultOfAnExitedClientOvertakesItsNewQueue) {
     ASSERT_TRUE(client.get(1, "q", false));
     nodes.stall(1, 2);
     finish_job_in_new_queue_and_exit();
     pass(60);
     nodes.unstall_all();
-    expect_depths(2, 1);
+    expect_depths(3, 0);
 }
 
 TEST_P(CommitBeforeClose, AJobStaysIfItsCommitCannotWaitForTheDeletionOfItsResultQueue) {
