@@ -140,6 +140,10 @@ struct ChannelState {
     ParkReason parked = ParkReason::none;
     /// Sessions::drop_guarded has searched `deferred`, to which a closing client adds nothing.
     bool has_dropped_guarded = false;
+    /// Sessions::keep_only_publishes has done the same.
+    bool has_only_publishes = false;
+    /// A publish whose queue has no leader waits in PublishRetries instead of `deferred`.
+    bool leaves_publishes_to_retries = false;
     std::list<LaneCommand> deferred;
     /// This is the monotonic time of the last commit, change of definitions or forwarded reply.
     Milliseconds advanced_at{0};

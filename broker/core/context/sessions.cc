@@ -28,19 +28,19 @@ bool may_have_dependents(const LaneCommand& command) {
 }
 
 /// The commands behind a method that has lacked a permission or a majority may depend on it. A
-/// publish still runs, because its queue may exist, unless its client could get a confirm.
-void drop_dependents(ChannelState& channel, bool is_stopping) {
-    const SessionState& session = *channel.session;
-    const bool may_confirm =
-        channel.mode != ChannelMode::plain && (is_stopping || session.stats->awaits_close_ok);
-    bool keeps_publishes = session.protocol == kAmqpProtocol && !may_confirm;
-    std::erase_if(channel.deferred, [&](const LaneCommand& command) {
-        const auto* const publish = std::get_if<Publish>(&command);
-        if (publish) return !publish->is_will && !keeps_publishes;
+/// publish still runs, because its queue may exist, but it must not be confirmed.
+void drop_dependents(ChannelState& channel) {
+    bool keeps_publishes =
+        channel.session->protocol == kAmqpProtocol && channel.mode != ChannelMode::transaction;
+    for (auto at = channel.deferred.begin(); at != channel.deferred.end();) {
         // The later publishes would otherwise be stored without their commit.
-        if (method_as<amqp::TxSelect>(command)) keeps_publishes = false;
-        return !std::holds_alternative<CloseChannel>(command);
-    });
+        if (method_as<amqp::TxSelect>(*at)) keeps_publishes = false;
+        auto* const publish = std::get_if<Publish>(&*at);
+        if (publish && keeps_publishes) publish->publish_seqno = 0;
+        const bool stays = publish ? publish->is_will || keeps_publishes
+                                   : std::holds_alternative<CloseChannel>(*at);
+        at = stays ? std::next(at) : channel.deferred.erase(at);
+    }
 }
 
 void note_dropped_will(SessionState& session, const LaneCommand& dropped) {
@@ -61,6 +61,13 @@ void drop_settles(ChannelState& channel) {
     std::erase_if(channel.deferred, [](const LaneCommand& command) {
         return method_as<amqp::TxCommit>(command) || std::holds_alternative<Settle>(command);
     });
+}
+
+bool drop_acks(ChannelState& channel) {
+    channel.transaction.settles.clear();
+    return 0 < std::erase_if(channel.deferred, [](const LaneCommand& command) {
+               return std::holds_alternative<Settle>(command);
+           });
 }
 
 void deny_close_for_deferred(Sessions& sessions, const ChannelState& channel) {
@@ -156,8 +163,9 @@ void Sessions::drain_deferred(SessionState& session, ChannelId id) {
                 if (channel->remote) channel->remote->asked = nullptr;
                 return;
             }
-            // A command that would wait again, such as a basic.get, is dropped.
             if (!channel || channel->deferred.size() < before || before == 0) continue;
+            if (pass_leader_wait(*channel)) continue;
+            // A command that would wait again, such as a basic.get, is dropped.
             const LaneCommand& dropped = channel->deferred.front();
             const bool is_publish = std::holds_alternative<Publish>(dropped);
             const bool is_unchecked = channel->parked == ParkReason::access &&
@@ -171,15 +179,27 @@ void Sessions::drain_deferred(SessionState& session, ChannelId id) {
                 deny_close(key_of(*channel), kPublishesInDoubt);
             if (is_publish && std::get<Publish>(dropped).is_will)
                 session.close_denial = SessionClosed::kWillDropped;
+            if (method_as<amqp::QueueDelete>(dropped)) deny_close(key_of(*channel), kNotDeleted);
+            if (method_as<amqp::QueuePurge>(dropped)) deny_close(key_of(*channel), kNotPurged);
             const bool is_guard = is_conditional_deletion(dropped);
             channel->deferred.pop_front();
             if (is_guard) drop_guarded(*channel);
-            if (has_dependents) drop_dependents(*channel, core_.stopping);
+            if (has_dependents) drop_dependents(*channel);
             if (is_publish) drop_table_writes(*channel);
             if (is_publish && !std::exchange(has_dropped_publish, true)) drop_settles(*channel);
             channel->parked = ParkReason::none;
         }
     });
+}
+
+bool Sessions::pass_leader_wait(ChannelState& channel) {
+    if (!channel.pipeline || channel.parked != ParkReason::leader || core_.stopping ||
+        !std::holds_alternative<Publish>(channel.deferred.front()))
+        return false;
+    if (std::exchange(channel.leaves_publishes_to_retries, true)) return false;
+    // The publish can still time out, and its job must stay in that case.
+    if (drop_acks(channel)) deny_close(key_of(channel), kAcksInDoubt);
+    return true;
 }
 
 void Sessions::drop_guarded(ChannelState& channel) {
@@ -200,8 +220,11 @@ void Sessions::drop_removals(ChannelState& channel) {
 }
 
 bool Sessions::keep_only_publishes(ChannelState& channel) {
-    deny_close_for_deferred(*this, channel);
-    drop_dependents(channel, core_.stopping);
+    // A search for each overdue change of a long script would stall the node.
+    if (!std::exchange(channel.has_only_publishes, true)) {
+        deny_close_for_deferred(*this, channel);
+        drop_dependents(channel);
+    }
     return std::ranges::any_of(channel.deferred, [](const LaneCommand& command) {
         return std::holds_alternative<Publish>(command);
     });

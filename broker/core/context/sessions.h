@@ -27,6 +27,8 @@ inline constexpr const char* kRemovalInDoubt = "a purge or deletion may have run
 bool awaits_only_close(const SessionState& session);
 /// Drops the deferred acks and commits, which would remove a job whose result may be lost.
 void drop_settles(ChannelState& channel);
+/// Drops only the acks, because the commits also store publishes. Returns true if one was deferred.
+bool drop_acks(ChannelState& channel);
 
 class Sessions;
 
@@ -204,6 +206,9 @@ public:
     }
 
 private:
+    /// Returns true if the first command is a publish of a closing client that lacks a leader. It
+    /// then runs without that wait, which would delay the removals behind it and the close.
+    bool pass_leader_wait(ChannelState& channel);
     /// Moves a will that waits in the channel to a new one, where its own permission decides.
     void keep_will(ChannelState& failed);
     template <class M>

@@ -67,14 +67,6 @@ bool holds_queues(const SessionState& session) {
     return !session.exclusive_queues.empty() || std::ranges::any_of(session.channels, holds);
 }
 
-/// The jobs are delivered again. The commits stay, because they also store publishes.
-void drop_acks(ChannelState& channel) {
-    channel.transaction.settles.clear();
-    std::erase_if(channel.deferred, [](const LaneCommand& command) {
-        return std::holds_alternative<Settle>(command);
-    });
-}
-
 /// Returns true if the close waits only for pipelined changes, and its client has gone meanwhile.
 bool has_given_up_pipelines(const SessionState& session) {
     if (session.closing || session.stats->awaits_close_ok) return false;
@@ -149,7 +141,7 @@ bool ClusterChanges::wait_for_pipeline(ChannelState& channel) {
         .queues_max = lowest_queue_limit(core_, *session.vhost),
         .exchanges_max = core_.options.rules.limits.exchanges.value_or(kNoLimit)};
     const auto verdict = channel.pipeline->admit(channel.deferred, *session.vhost, rules);
-    if (verdict == ChangePipeline::Verdict::overtakes) drop_acks(channel);
+    if (verdict == ChangePipeline::Verdict::overtakes) (void)drop_acks(channel);
     if (verdict != ChangePipeline::Verdict::waits) return false;
     await_earlier_changes(channel, {});
     return true;

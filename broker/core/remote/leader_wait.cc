@@ -248,7 +248,9 @@ bool LeaderWait::wait_with_close(SessionState& session, CloseSession& command) {
 
 bool LeaderWait::wait(ChannelState& channel, const Route& route, Publish& command) {
     const auto accepts = [&](const QueueEntry* queue) { return takes_publishes(queue); };
-    if (channel.server_given_up || std::ranges::all_of(route.elsewhere, accepts)) return false;
+    if (channel.server_given_up || channel.leaves_publishes_to_retries ||
+        std::ranges::all_of(route.elsewhere, accepts))
+        return false;
     flow_control_.throttle(*channel.session);
     wait(channel, std::move(command));
     return true;

@@ -57,6 +57,8 @@ public:
     /// Prepares the retry of the publishes that `peer` has not answered. It has lost the shard's
     /// leadership, but may still be running.
     void reclaim(RemoteNode& peer, cluster::NodeId shard);
+    /// Keeps the publish, which has its number, until its shard has a leader.
+    void await_leader(Item item);
     /// Retries the publishes whose shard has a leader, and nacks those that have timed out.
     void retry_pending();
     /// Returns true if the shard has pending retries, which new publishes must wait for.
@@ -78,7 +80,6 @@ private:
         bool refused = false;
     };
 
-    void await_leader(Item item);
     void retry(RemoteNode& peer, Item& item);
     void retry_here(Item& item);
     void abandon(Item& item);

@@ -100,7 +100,8 @@ struct RemotePublishes::Parts {
     std::size_t count() const {
         const auto homes = std::ranges::count_if(
             peers, [](const RemoteNode* peer) { return !peer->outgoing.queues.empty(); });
-        return led_here.size() + led_elsewhere.size() + static_cast<std::size_t>(homes);
+        return led_here.size() + led_elsewhere.size() + leaderless.size() +
+               static_cast<std::size_t>(homes);
     }
 
     MessagePtr message;
@@ -115,6 +116,8 @@ struct RemotePublishes::Parts {
     bool may_be_successor = false;
     ToShards led_here;
     ToShards led_elsewhere;
+    /// See ChannelState::leaves_publishes_to_retries.
+    ToShards leaderless;
     Nodes peers;
     /// Those of `peers` that store the message in a queue that is not replicated.
     Nodes storing;
@@ -150,7 +153,7 @@ bool RemotePublishes::publish(
     parts.refused = enqueued.acceptance == Acceptance::refused;
     const bool stored = add_here(parts, route, enqueued);
     for (const QueueEntry* const queue : route.elsewhere) add_elsewhere(parts, channel, *queue);
-    const bool reached = !route.queues.empty() || !parts.peers.empty();
+    const bool reached = !route.queues.empty() || !parts.peers.empty() || !parts.leaderless.empty();
     if (!reached) report_unroutable(core_, channel, message, command.mandatory);
     // A message that has missed only transient queues is not lost if those have died.
     const bool may_be_dead = !reached && !parts.refused && !parts.is_import;
@@ -220,6 +223,8 @@ void RemotePublishes::add_elsewhere(
     const bool stores = parts.is_import || (queue.persistent && parts.message->persistent());
     // The publish must not overtake earlier ones that wait for a retry.
     if (!peer || (queue.replicated && retries_.holds(queue.home))) {
+        if (queue.replicated && channel.leaves_publishes_to_retries)
+            return parts.add(parts.leaderless, queue);
         // The publish is nacked, so that the queue lacks no confirmed message when its node
         // returns.
         parts.refused |= queue.persistent;
@@ -264,7 +269,7 @@ void RemotePublishes::send_parts(
     const AwaitedPublish::Run confirm{key, {seqno, seqno}, parts.needs_queue};
     const std::optional<ChannelKey> unconfirmed =
         parts.loss_ends_connection() ? std::optional(key) : std::nullopt;
-    for (ShardPublish& publish : parts.led_here) {
+    const auto to_keep = [&](ShardPublish& publish) {
         (void)await_ack_barrier(core_, channel, publish.shard);
         PublishRetries::Item item{std::move(publish), std::nullopt, unconfirmed};
         if (wait) {
@@ -273,7 +278,12 @@ void RemotePublishes::send_parts(
         } else if (seqno) {
             item.awaited = AwaitedPublish{0, confirm};
         }
-        retries_.keep_own(std::move(item));
+        return item;
+    };
+    for (ShardPublish& publish : parts.led_here) retries_.keep_own(to_keep(publish));
+    for (ShardPublish& publish : parts.leaderless) {
+        publish.mark = retries_.next_mark(publish.shard);
+        retries_.await_leader(to_keep(publish));
     }
     for (ShardPublish& publish : parts.led_elsewhere) {
         publish.mark = retries_.next_mark(publish.shard);

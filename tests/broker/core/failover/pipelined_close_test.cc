@@ -224,6 +224,18 @@ TEST_P(PipelinedCloseTest, TheResultOfAJobIsStoredBehindAnAwaitedChangeThatIsOve
     EXPECT_EQ(rest("0"), std::vector<Bytes>{"result"});
 }
 
+TEST_P(PipelinedCloseTest, APublishBehindAnOverdueChangeIsStoredButNotConfirmed) {
+    client.call<amqp::ConfirmSelectOk>(1, amqp::ConfirmSelect{});
+    nodes.hold_metadata(1, true);
+    client.send(1, amqp::QueueBind{.queue = "1", .exchange = "amq.fanout", .no_wait = true});
+    client.publish(1, "", "0", "result");
+    client.send(0, amqp::ConnectionClose{});
+    pass(6000);
+    end_script();
+    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
+    EXPECT_EQ(rest("0"), std::vector<Bytes>{"result"});
+}
+
 TEST_P(PipelinedCloseTest, WithoutAMajorityOnlyTheFirstDeletionIsProposed) {
     nodes.node(1).core().note_voters({cluster::NodeId(2), cluster::NodeId(8), cluster::NodeId(9)});
     begin_script();
@@ -246,6 +258,64 @@ TEST_P(PipelinedCloseTest, AnOutageLeavesOneDeletionInDoubtIfAScriptHasOnlyChang
     end_script();
     EXPECT_FALSE(exists(names[1]));
     EXPECT_TRUE(exists(names[2]));
+}
+
+/// The script waits for node 2 while "q" loses its leader.
+class CloseWithoutLeaderTest : public ScriptTest {
+protected:
+    CloseWithoutLeaderTest() {
+        nodes.client(2).declare_queue(1, "other");
+        pass(300);
+    }
+    void lose_leader_behind_declaration() {
+        nodes.stall(2, 1);
+        client.send(1, declaration_of("other"));
+        nodes.run();
+        nodes.crash(0);
+    }
+    void elect_leader() {
+        pass(100);
+        nodes.unstall_all();
+        pass(3000);
+    }
+};
+
+INSTANTIATE_TEST_SUITE_P(Modes, CloseWithoutLeaderTest, remote_modes(), name_of_mode);
+
+TEST_P(CloseWithoutLeaderTest, ThePublishesReachTheNextLeaderBeforeCloseOk) {
+    lose_leader_behind_declaration();
+    publish_numbers(client, "q", 3, 2);
+    client.send(0, amqp::ConnectionClose{});
+    pass(100);
+    EXPECT_TRUE(client.take_all().empty());
+    elect_leader();
+    client.expect<amqp::ConnectionCloseOk>();
+    EXPECT_EQ(rest(), numbers(0, 5));
+}
+
+TEST_P(CloseWithoutLeaderTest, ThePublishOfAnExitedWorkerKeepsItsJobAndDelaysNoPurge) {
+    client.publish(1, "", "0", "stale");
+    ASSERT_TRUE(client.get(1, "jobs", false));
+    lose_leader_behind_declaration();
+    publish_numbers(client, "q", 3, 1);
+    client.ack(1, 1);
+    client.send(1, amqp::QueuePurge{.queue = "0", .no_wait = true});
+    nodes.run();
+    client.drop();
+    pass(100);
+    EXPECT_EQ(entry(1, "0").here->order.ready(), 0U);
+    elect_leader();
+    EXPECT_EQ(rest(), numbers(0, 4));
+    EXPECT_EQ(rest("jobs"), std::vector<Bytes>{"old"});
+}
+
+TEST_P(CloseWithoutLeaderTest, ASkippedDeletionFailsTheClose) {
+    lose_leader_behind_declaration();
+    nodes.crash(2);
+    client.send(1, amqp::QueueDelete{.queue = "q", .no_wait = true});
+    client.send(0, amqp::ConnectionClose{});
+    pass(15'000);
+    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
 }
 
 }  // namespace
