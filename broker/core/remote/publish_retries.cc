@@ -66,7 +66,10 @@ void PublishRetries::await_leader(Item item) {
         message.mutable_get()->set_provenance(Provenance::successor);
     }
     std::deque<Waiting>& items = items_[item.publish.shard];
-    items.push_back({std::move(item), core_.now.monotonic + kLeaderTimeout});
+    // A closing client may add a publish before the earlier ones are reclaimed from a lost leader.
+    const auto place = std::ranges::upper_bound(
+        items, item.publish.mark, {}, [](const Waiting& one) { return one.item.publish.mark; });
+    items.insert(place, {std::move(item), core_.now.monotonic + kLeaderTimeout});
 }
 
 void PublishRetries::reclaim(RemoteNode& peer, NodeId shard) {
