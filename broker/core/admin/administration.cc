@@ -305,7 +305,7 @@ void Administration::administer(AdminId id, CloseConnections& request) {
         for (auto& session : lane) {
             if (!session || session->closing || session->internal) continue;
             if (!request.all && !numbers.contains(session->number)) continue;
-            sessions_.force_close(*session, request.reason);
+            sessions_.close_for_operator(*session, request.reason);
             ++reply.count;
         }
     }

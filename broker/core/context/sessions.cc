@@ -220,6 +220,7 @@ void Sessions::drop_removals(ChannelState& channel) {
 }
 
 bool Sessions::keep_only_publishes(ChannelState& channel) {
+    if (channel.session->protocol != kAmqpProtocol || !channel.session->leaving_since) return false;
     // A search for each overdue change of a long script would stall the node.
     if (!std::exchange(channel.has_only_publishes, true)) {
         deny_close_for_deferred(*this, channel);
@@ -315,6 +316,15 @@ void Sessions::force_close(SessionState& session, Bytes reason) {
         .push_back(SessionFailed{
             session.id,
             amqp::AmqpError{ReplyCode::connection_forced, std::move(reason), 0, 0, true}});
+}
+
+void Sessions::close_for_operator(SessionState& session, Bytes reason) {
+    bool has_publishes = false;
+    for (const auto& [id, channel] : session.channels) {
+        if (channel->pipeline) drop_removals(*channel);
+        has_publishes |= keep_only_publishes(*channel);
+    }
+    if (!has_publishes) force_close(session, std::move(reason));
 }
 
 void Sessions::deny_close(const ChannelKey& key, const char* reason) {

@@ -129,6 +129,8 @@ public:
     void fail_transaction(ChannelState& channel);
     /// Sends connection.close with 320 CONNECTION_FORCED and this reason.
     void force_close(SessionState& session, Bytes reason);
+    /// Does the same, unless the client's own close waits with publishes. It then ends after those.
+    void close_for_operator(SessionState& session, Bytes reason);
     /// Records that the channel's connection must not get another close-ok. `reason` is a literal.
     /// A connection that imports messages ends at once.
     void deny_close(const ChannelKey& key, const char* reason);
@@ -165,8 +167,8 @@ public:
     void drop_guarded(ChannelState& channel);
     /// Drops the removals behind a guard whose node was lost, and denies the close if it had any.
     void drop_removals(ChannelState& channel);
-    /// Drops the commands that may depend on a change that has found no majority, and denies the
-    /// close if they store or acknowledge messages. Returns true if a publish is left.
+    /// Cuts the script of an AMQP client whose close waits down to its publishes, because their job
+    /// may have been acknowledged on another channel. Returns true if a publish is left.
     bool keep_only_publishes(ChannelState& channel);
     /// Pauses the channel. resume() runs the command again, ahead of the deferred ones.
     void park(ChannelState& channel, LaneCommand command, ParkReason reason);

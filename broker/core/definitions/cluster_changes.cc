@@ -358,10 +358,7 @@ void ClusterChanges::fail_overdue_proposals() {
                 resume_client(*client, {});
                 continue;
             }
-            // A job may have been acknowledged on another channel, so its result must not be lost.
-            const SessionState& session = *channel->session;
-            const bool is_leaving = session.protocol == kAmqpProtocol && session.leaving_since;
-            if (!is_leaving || !sessions_.keep_only_publishes(*channel)) {
+            if (!sessions_.keep_only_publishes(*channel)) {
                 sessions_.fail(*channel, no_majority_error());
             } else if (!client->is_pipelined) {
                 channel->awaits_proposal = false;

@@ -236,6 +236,19 @@ TEST_P(PipelinedCloseTest, APublishBehindAnOverdueChangeIsStoredButNotConfirmed)
     EXPECT_EQ(rest("0"), std::vector<Bytes>{"result"});
 }
 
+TEST_P(PipelinedCloseTest, AnOperatorDropsTheRemovalsOfAWaitingCloseButNotItsPublishes) {
+    begin_script();
+    client.publish(1, "", "0", "result");
+    purge_and_close();
+    CloseConnections request;
+    request.all = true;
+    nodes.node(1).begin(std::move(request));
+    end_script();
+    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
+    EXPECT_EQ(rest("0"), std::vector<Bytes>{"result"});
+    EXPECT_FALSE(is_purged());
+}
+
 TEST_P(PipelinedCloseTest, WithoutAMajorityOnlyTheFirstDeletionIsProposed) {
     nodes.node(1).core().note_voters({cluster::NodeId(2), cluster::NodeId(8), cluster::NodeId(9)});
     begin_script();
