@@ -73,7 +73,9 @@ bool drop_acks(ChannelState& channel) {
 void deny_close_for_deferred(Sessions& sessions, const ChannelState& channel) {
     if (!channel.session->stats->awaits_close_ok) return;
     for (const LaneCommand& command : channel.deferred) {
-        if (std::holds_alternative<Publish>(command))
+        const bool commits =
+            !channel.transaction.publishes.empty() && method_as<amqp::TxCommit>(command);
+        if (commits || std::holds_alternative<Publish>(command))
             sessions.deny_close(key_of(channel), kPublishesInDoubt);
         else if (std::holds_alternative<Settle>(command))
             sessions.deny_close(key_of(channel), kAcksInDoubt);
@@ -242,6 +244,11 @@ void Sessions::forget_session(const ChannelKey& key) {
 void Sessions::fail_channel(ChannelState& channel, AmqpError error) {
     SessionState& session = *channel.session;
     const ChannelId id = channel.id;
+    // The publish may have lost its permission or its exchange while the close waited.
+    if (channel.pipeline && session.leaving_since &&
+        error.class_id == amqp::BasicPublish::kClassId &&
+        error.method_id == amqp::BasicPublish::kMethodId)
+        deny_close(key_of(channel), kPublishesInDoubt);
     listener_.on_channel_ended(channel);
     session.last_channel = nullptr;
     // The map node outlives this call, because callers may still hold a reference.
@@ -319,11 +326,12 @@ void Sessions::force_close(SessionState& session, Bytes reason) {
 }
 
 void Sessions::close_for_operator(SessionState& session, Bytes reason) {
+    // Half of such a script would delete a queue without declaring it again, for example.
+    for (const auto& [id, channel] : session.channels)
+        if (channel->pipeline) return;
     bool has_publishes = false;
-    for (const auto& [id, channel] : session.channels) {
-        if (channel->pipeline) drop_removals(*channel);
+    for (const auto& [id, channel] : session.channels)
         has_publishes |= keep_only_publishes(*channel);
-    }
     if (!has_publishes) force_close(session, std::move(reason));
 }
 

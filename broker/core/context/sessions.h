@@ -129,7 +129,8 @@ public:
     void fail_transaction(ChannelState& channel);
     /// Sends connection.close with 320 CONNECTION_FORCED and this reason.
     void force_close(SessionState& session, Bytes reason);
-    /// Does the same, unless the client's own close waits with publishes. It then ends after those.
+    /// Does the same, unless the client's own close waits with a ChangePipeline, which then runs to
+    /// its end. Of any other waiting close, the publishes still run.
     void close_for_operator(SessionState& session, Bytes reason);
     /// Records that the channel's connection must not get another close-ok. `reason` is a literal.
     /// A connection that imports messages ends at once.

@@ -236,17 +236,38 @@ TEST_P(PipelinedCloseTest, APublishBehindAnOverdueChangeIsStoredButNotConfirmed)
     EXPECT_EQ(rest("0"), std::vector<Bytes>{"result"});
 }
 
-TEST_P(PipelinedCloseTest, AnOperatorDropsTheRemovalsOfAWaitingCloseButNotItsPublishes) {
+TEST_P(PipelinedCloseTest, AnOperatorDoesNotCutAWaitingCloseShort) {
     begin_script();
     client.publish(1, "", "0", "result");
     purge_and_close();
-    CloseConnections request;
-    request.all = true;
-    nodes.node(1).begin(std::move(request));
+    nodes.node(1).begin(CloseConnections{{}, true, "maintenance"});
+    end_script();
+    client.expect<amqp::ConnectionCloseOk>();
+    EXPECT_EQ(rest("0"), std::vector<Bytes>{"result"});
+    EXPECT_TRUE(is_purged());
+}
+
+TEST_P(PipelinedCloseTest, AnOperatorLeavesOnlyThePublishesOfAScriptThatHasOnlyChanges) {
+    nodes.hold_metadata(1, true);
+    client.send(1, declaration_of("new"));
+    client.publish(1, "", "new", "result");
+    purge_and_close();
+    nodes.node(1).begin(CloseConnections{{}, true, "maintenance"});
     end_script();
     EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
-    EXPECT_EQ(rest("0"), std::vector<Bytes>{"result"});
+    EXPECT_EQ(rest("new"), std::vector<Bytes>{"result"});
     EXPECT_FALSE(is_purged());
+}
+
+TEST_P(PipelinedCloseTest, TheCloseFailsIfItsLastPublishIsRefusedDuringItsWait) {
+    begin_script();
+    client.publish(1, "missing", "", "result");
+    client.send(0, amqp::ConnectionClose{});
+    pass(100);
+    end_script();
+    const std::vector<Received> replies = client.take_all();
+    ASSERT_FALSE(replies.empty());
+    EXPECT_TRUE(std::holds_alternative<amqp::ConnectionClose>(replies.back().method));
 }
 
 TEST_P(PipelinedCloseTest, WithoutAMajorityOnlyTheFirstDeletionIsProposed) {
