@@ -135,6 +135,7 @@ leveret_library(leveret_core CORE_HEADERS
         context/deprecation.cc
         context/ignored_deduplication.cc
         context/message_clock.cc
+        context/pending_bindings.cc
         context/permission_check.cc
         context/pinned_memory.cc
         admin/spare_memory.cc

@@ -28,16 +28,6 @@ bool has_dead_letters(const VirtualHost& vhost, ByteView name) {
     return queue && queue->settings.dead_letter_exchange;
 }
 
-template <class Binding>
-std::pair<Bytes, BindingKey> identity_of(const Binding& binding) {
-    return {
-        binding.source,
-        {binding.to_queue,
-         binding.destination,
-         binding.routing_key,
-         Bytes(binding.arguments.bytes())}};
-}
-
 }  // namespace
 
 ChangePipeline::Method ChangePipeline::describe_binding(
@@ -119,12 +109,11 @@ bool ChangePipeline::would_be_lost(const Publish& publish, VirtualHost& vhost) c
     Exchange* const exchange = vhost.find_exchange(message.exchange());
     if (!exchange) return is_yet_to_create(vhost, {Kind::exchange, Bytes(message.exchange())});
     if ((pending_.effects & kBinds) == 0) return false;
+    std::span<const Bytes> more_keys;
+    if (publish.more_keys) more_keys = *publish.more_keys;
     Route route;
-    if (publish.more_keys)
-        vhost.route(exchange, message, route, *publish.more_keys);
-    else
-        vhost.route(exchange, message, route);
-    return route.empty();
+    vhost.route(exchange, message, route, more_keys);
+    return route.empty() && pending_.bindings.would_route(message, more_keys, vhost);
 }
 
 /// Returns true if the command would fail or have no effect before the pending changes are applied.
@@ -162,7 +151,7 @@ ChangePipeline::Verdict ChangePipeline::admit(
     const bool needs_change = !has_overtaken_ && needs_pending_change(script.front(), vhost);
     const bool creates = admitted_creates(vhost);
     const bool may_exceed_limit = creates && rules.is_near_limit && pending_.effects != kNoEffect;
-    if (pace_ == Pace::undecided && (needs_change || may_exceed_limit || has_waited_)) {
+    if (pace_ == Pace::undecided && (needs_change || may_exceed_limit)) {
         // A late removal would take the messages of the next program. A late end of the connection
         // would do that too, or lock it out.
         const bool must_hurry = holds_queues_ || std::ranges::any_of(script, may_remove_messages);
@@ -182,7 +171,7 @@ ChangePipeline::Verdict ChangePipeline::admit(
     return needs_change ? Verdict::overtakes : Verdict::runs;
 }
 
-bool ChangePipeline::add_admitted(const ChangeDefinitions& request) {
+bool ChangePipeline::add_admitted(const ChangeDefinitions& request, const VirtualHost& vhost) {
     const std::optional<Method> method = std::exchange(admitted_, std::nullopt);
     if (!method || method->effect == kNoEffect) return false;
     pending_.effects |= method->effect;
@@ -191,26 +180,13 @@ bool ChangePipeline::add_admitted(const ChangeDefinitions& request) {
         const bool is_new = pending_.names.insert_or_assign(*name, declares).second;
         if (declares && (is_new || name->second.empty())) ++pending_.created[name->first];
     }
-    for (const MetadataCommand& command : request.commands) {
-        if (const auto* const binding = std::get_if<PutBinding>(&command))
-            pending_.bindings[identity_of(*binding)] = true;
-        if (const auto* const deletion = std::get_if<DeleteBinding>(&command))
-            pending_.bindings[identity_of(*deletion)] = false;
-    }
+    for (const MetadataCommand& command : request.commands) pending_.bindings.add(command, vhost);
     return true;
-}
-
-std::optional<bool> ChangePipeline::will_be_bound(
-    const Bytes& source, const BindingKey& key) const {
-    const auto pending = pending_.bindings.find({source, key});
-    if (pending == pending_.bindings.end()) return std::nullopt;
-    return pending->second;
 }
 
 void ChangePipeline::clear() {
     pending_ = {};
     admitted_.reset();
-    has_waited_ = true;
 }
 
 }  // namespace lvt::broker

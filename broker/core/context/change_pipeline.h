@@ -5,7 +5,7 @@
 
 #include "broker/core/api/admin_request.h"
 #include "broker/core/api/command.h"
-#include "broker/core/topology/exchange.h"
+#include "broker/core/context/pending_bindings.h"
 
 #include <cstdint>
 #include <list>
@@ -48,9 +48,8 @@ public:
     /// Returns true if the admitted command must not wait for anything.
     bool is_admitted_hurried() const { return is_hurried_; }
     /// Adds the change that the admitted command proposes. Returns false if it must be awaited.
-    bool add_admitted(const ChangeDefinitions& request);
-    /// Tells whether the binding will exist, or returns nothing if no pending change names it.
-    std::optional<bool> will_be_bound(const Bytes& source, const BindingKey& key) const;
+    bool add_admitted(const ChangeDefinitions& request, const VirtualHost& vhost);
+    const PendingBindings& bindings() const { return pending_.bindings; }
     /// Forgets the pending changes, because the channel awaits a later one.
     void clear();
 
@@ -85,7 +84,7 @@ private:
         Effects effects = kNoEffect;
         /// These tell whether each object will exist after the changes.
         std::map<Name, bool> names;
-        std::map<std::pair<Bytes, BindingKey>, bool> bindings;
+        PendingBindings bindings;
         std::map<Kind, std::uint64_t> created;
     };
 
@@ -101,7 +100,6 @@ private:
     bool would_be_lost(const Publish& publish, VirtualHost& vhost) const;
 
     bool holds_queues_;
-    bool has_waited_ = false;
     bool has_overtaken_ = false;
     Pace pace_ = Pace::undecided;
     std::optional<Method> admitted_;

@@ -57,7 +57,7 @@ bool awaits_only_close(const SessionState& session) {
     return session.leaving_since && session.stats->awaits_close_ok && !session.closing;
 }
 
-void drop_settles(ChannelState& channel) {
+void drop_acks_and_commits(ChannelState& channel) {
     std::erase_if(channel.deferred, [](const LaneCommand& command) {
         return method_as<amqp::TxCommit>(command) || std::holds_alternative<Settle>(command);
     });
@@ -188,7 +188,8 @@ void Sessions::drain_deferred(SessionState& session, ChannelId id) {
             if (is_guard) drop_guarded(*channel);
             if (has_dependents) drop_dependents(*channel);
             if (is_publish) drop_table_writes(*channel);
-            if (is_publish && !std::exchange(has_dropped_publish, true)) drop_settles(*channel);
+            if (is_publish && !std::exchange(has_dropped_publish, true))
+                drop_acks_and_commits(*channel);
             channel->parked = ParkReason::none;
         }
     });

@@ -26,7 +26,7 @@ inline constexpr const char* kRemovalInDoubt = "a purge or deletion may have run
 /// no-wait, so the publishes and acks behind that method must still run.
 bool awaits_only_close(const SessionState& session);
 /// Drops the deferred acks and commits, which would remove a job whose result may be lost.
-void drop_settles(ChannelState& channel);
+void drop_acks_and_commits(ChannelState& channel);
 /// Drops only the acks, because the commits also store publishes. Returns true if one was deferred.
 bool drop_acks(ChannelState& channel);
 

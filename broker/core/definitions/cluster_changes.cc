@@ -398,7 +398,7 @@ void ClusterChanges::propose_for(
         const bool may_overlap =
             !channel.session->stats->awaits_close_ok ||
             (peers_.reaches_majority() && proposals_.pending().size() < kPipelinedProposalsMax);
-        if (may_overlap && channel.pipeline->add_admitted(request)) {
+        if (may_overlap && channel.pipeline->add_admitted(request, *channel.session->vhost)) {
             client.is_pipelined = true;
             channel.session->last_pipelined = propose(request, std::move(client));
             return;

@@ -213,7 +213,8 @@ amqp::AmqpResult<std::optional<MetadataCommand>> ExchangeMethods::plan(
         Bytes(request.routing_key),
         Bytes(request.arguments.bytes())};
     const std::optional<bool> pending =
-        channel.pipeline ? channel.pipeline->will_be_bound(source->name(), key) : std::nullopt;
+        channel.pipeline ? channel.pipeline->bindings().will_be_bound(source->name(), key)
+                         : std::nullopt;
     const bool bound = pending.value_or(source->bindings().contains(key));
     if (!request.bind && !bound) return nothing;
     const QueueEntry* const queue = destination.queue;

@@ -238,7 +238,7 @@ bool LeaderWait::wait_with_close(SessionState& session, CloseSession& command) {
     for (const auto& [id, channel] : session.channels) {
         if (!channel->remote || !has_reset_at_risk(core_.topology, peers_, *channel)) continue;
         if (session.stats->awaits_close_ok) sessions_.deny_close(key_of(*channel), kRemovalInDoubt);
-        if (has_uncommitted_acks(*channel)) drop_settles(*channel);
+        if (has_uncommitted_acks(*channel)) drop_acks_and_commits(*channel);
         drop_late_removals(core_.topology, *channel);
     }
     if (!has_waiting_publish(session)) return false;

@@ -9,6 +9,14 @@ inline amqp::QueueDeclare declaration_of(Bytes queue) {
     return {.queue = std::move(queue), .durable = true, .no_wait = true};
 }
 
+inline amqp::QueueBind binding_of(Bytes queue, Bytes exchange, Bytes key) {
+    return {
+        .queue = std::move(queue),
+        .exchange = std::move(exchange),
+        .routing_key = std::move(key),
+        .no_wait = true};
+}
+
 /// Node 1 leads "jobs", which has one message, and the empty queues "0" to "19".
 class ScriptTest : public FailoverTest {
 protected:
