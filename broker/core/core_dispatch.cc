@@ -17,8 +17,8 @@ namespace {
 constexpr ByteView kNoProperties("\0\0", 2);
 constexpr std::size_t kFewQueues = 16;
 
-/// An earlier publish has failed the will's channel. A will that needs its own queue has lost the
-/// declaration with it, and is left to its record.
+/// An earlier publish has failed the will's channel, or a limit has refused it. A will that needs
+/// its own queue has lost the declaration with it, and is left to its record.
 [[gnu::noinline]] ChannelState* reopen_for_will(
     Sessions& sessions, LaneIndex lane, const Publish& will) {
     SessionState* const session = sessions.find(lane, will.session);

@@ -317,13 +317,14 @@ void Sessions::resume(ChannelState& channel) {
 }
 
 /// As after any error, the channels stay until the lane reports that the connection has ended.
-void Sessions::force_close(SessionState& session, Bytes reason) {
+void Sessions::dismiss(SessionState& session, AmqpError error) {
     if (session.closing || session.is_dismissed) return;
     (session.vhost && session.traits.has_will ? session.is_dismissed : session.closing) = true;
-    core_.effects(session.lane)
-        .push_back(SessionFailed{
-            session.id,
-            amqp::AmqpError{ReplyCode::connection_forced, std::move(reason), 0, 0, true}});
+    core_.effects(session.lane).push_back(SessionFailed{session.id, std::move(error)});
+}
+
+void Sessions::force_close(SessionState& session, Bytes reason) {
+    dismiss(session, {ReplyCode::connection_forced, std::move(reason), 0, 0, true});
 }
 
 void Sessions::close_for_operator(SessionState& session, Bytes reason) {

@@ -127,7 +127,9 @@ public:
     void fail(ChannelState& channel, amqp::AmqpError error);
     /// Closes the channel because its transaction may be incomplete.
     void fail_transaction(ChannelState& channel);
-    /// Sends connection.close with 320 CONNECTION_FORCED and this reason.
+    /// Ends the connection with this error. A session that has a will can still publish it.
+    void dismiss(SessionState& session, amqp::AmqpError error);
+    /// Dismisses the connection with 320 CONNECTION_FORCED and this reason.
     void force_close(SessionState& session, Bytes reason);
     /// Does the same, unless the client's own close waits with a ChangePipeline, which then runs to
     /// its end. Of any other waiting close, the publishes still run.

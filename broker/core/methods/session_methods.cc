@@ -96,11 +96,7 @@ void SessionMethods::perform(LaneIndex lane, OpenChannel& command) {
     if (!session || session->closing) return;
     if (session->channel(command.channel)) sessions_.retire_channel(*session, command.channel);
     const Done limit = command.is_exempt ? Done() : client_limits_.check_channel(*session);
-    if (limit.has_error()) {
-        session->closing = true;
-        core_.effects(lane).push_back(SessionFailed{session->id, limit.error()});
-        return;
-    }
+    if (limit.has_error()) return sessions_.dismiss(*session, limit.error());
     ChannelState& opened = sessions_.add_channel(*session, command.channel);
     if (command.answer) sessions_.reply(opened, amqp::ChannelOpenOk{});
 }

@@ -133,6 +133,18 @@ class ChannelLimit(MqttCase):
             self.assertEqual(b"will", self.receive(watcher).payload)
             self.done(204, "DELETE", self.LIMIT)
 
+    def test_a_will_is_published_if_the_limit_ends_the_connection(self):
+        watcher = self.client("watcher", properties=LASTING)
+        watcher.subscribe({"gone/#": 1})
+        for delay_s in (0, 1):
+            will = Message("gone/w", "will", 1, properties={"will-delay": delay_s})
+            writer = self.client(f"w{delay_s}", will=will, properties=LASTING)
+            self.done(204, "PUT", self.LIMIT, {"value": 0})
+            writer.send(writer.publish_bytes(Message("gone/w", "refused", 1, False, 9)))
+            writer.expect(wire.DISCONNECT)
+            self.assertEqual(b"will", self.receive(watcher).payload)
+            self.done(204, "DELETE", self.LIMIT)
+
     def test_a_group_ends(self):
         member = self.client("member", properties=LASTING)
         member.subscribe({"$share/g/jobs": 1})
