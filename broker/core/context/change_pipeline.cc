@@ -1,6 +1,7 @@
 #include "broker/core/context/change_pipeline.h"
 
 #include "broker/core/context/removals.h"
+#include "broker/core/message/message_copy.h"
 #include "broker/core/topology/topology_errors.h"
 #include "broker/core/topology/virtual_host.h"
 
@@ -102,24 +103,33 @@ bool ChangePipeline::admitted_creates(const VirtualHost& vhost) const {
     return name.second.empty() || (!exists(vhost, name) && !is_yet_to_create(vhost, name));
 }
 
-bool ChangePipeline::would_be_lost(const Publish& publish, VirtualHost& vhost) const {
-    const Message& message = *publish.message;
-    if (message.exchange().empty())
-        return is_yet_to_create(vhost, {Kind::queue, Bytes(message.routing_key())});
-    Exchange* const exchange = vhost.find_exchange(message.exchange());
-    if (!exchange) return is_yet_to_create(vhost, {Kind::exchange, Bytes(message.exchange())});
-    if ((pending_.effects & kBinds) == 0) return false;
-    std::span<const Bytes> more_keys;
-    if (publish.more_keys) more_keys = *publish.more_keys;
-    Route route;
-    vhost.route(exchange, message, route, more_keys);
-    return route.empty() && pending_.bindings.would_route(message, more_keys, vhost);
+/// A script that runs wholly at once publishes by the definitions from before it, so only a message
+/// that reaches no queue counts. One that has begun in order may be between an unbind and the
+/// binding that replaces it, so each queue counts.
+bool ChangePipeline::would_be_lost(const Message& message, const VirtualHost& vhost) const {
+    if (message.exchange().empty()) {
+        std::vector<Bytes> names = published_copy_keys(message);
+        names.emplace_back(message.routing_key());
+        const auto is_new = [&](const Bytes& name) {
+            return is_yet_to_create(vhost, {Kind::queue, name});
+        };
+        const auto is_there = [&](const Bytes& name) { return exists(vhost, {Kind::queue, name}); };
+        return std::ranges::any_of(names, is_new) &&
+               (has_begun_in_order_ || std::ranges::none_of(names, is_there));
+    }
+    if (!vhost.find_exchange(message.exchange()))
+        return is_yet_to_create(vhost, {Kind::exchange, Bytes(message.exchange())});
+    if (pending_.bindings.empty()) return false;
+    const auto [before, after] =
+        pending_.bindings.receivers(message, published_copy_keys(message), vhost);
+    return !std::ranges::includes(before, after) && (has_begun_in_order_ || before.empty());
 }
 
 /// Returns true if the command would fail or have no effect before the pending changes are applied.
-bool ChangePipeline::needs_pending_change(const LaneCommand& command, VirtualHost& vhost) const {
+bool ChangePipeline::needs_pending_change(
+    const LaneCommand& command, const VirtualHost& vhost) const {
     if (const auto* const publish = std::get_if<Publish>(&command))
-        return would_be_lost(*publish, vhost);
+        return would_be_lost(*publish->message, vhost);
     if (!admitted_ || may_remove_messages(command)) return false;
     if (admitted_->effect == kDeclares) {
         const auto pending = pending_.names.find(admitted_->names.front());
@@ -144,9 +154,10 @@ ChangePipeline::Verdict ChangePipeline::admit_in_order() {
 }
 
 ChangePipeline::Verdict ChangePipeline::admit(
-    const std::list<LaneCommand>& script, VirtualHost& vhost, const Rules& rules) {
+    const std::list<LaneCommand>& script, const VirtualHost& vhost, const Rules& rules) {
     admitted_ = describe(script.front(), vhost, rules);
     is_hurried_ = false;
+    has_begun_in_order_ |= !rules.is_client_gone;
     if (!rules.is_client_gone || pace_ == Pace::in_order) return admit_in_order();
     const bool needs_change = !has_overtaken_ && needs_pending_change(script.front(), vhost);
     const bool creates = admitted_creates(vhost);

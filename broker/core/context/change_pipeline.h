@@ -44,7 +44,8 @@ public:
     /// waits for each pending change on which it could depend. Once the client has gone, the script
     /// runs at once, until a command needs a pending change. The rest then waits in the same way,
     /// unless the delay could cost the next program its messages.
-    Verdict admit(const std::list<LaneCommand>& script, VirtualHost& vhost, const Rules& rules);
+    Verdict admit(
+        const std::list<LaneCommand>& script, const VirtualHost& vhost, const Rules& rules);
     /// Returns true if the admitted command must not wait for anything.
     bool is_admitted_hurried() const { return is_hurried_; }
     /// Adds the change that the admitted command proposes. Returns false if it must be awaited.
@@ -96,10 +97,11 @@ private:
     Verdict admit_in_order();
     bool is_yet_to_create(const VirtualHost& vhost, const Name& name) const;
     bool admitted_creates(const VirtualHost& vhost) const;
-    bool needs_pending_change(const LaneCommand& command, VirtualHost& vhost) const;
-    bool would_be_lost(const Publish& publish, VirtualHost& vhost) const;
+    bool needs_pending_change(const LaneCommand& command, const VirtualHost& vhost) const;
+    bool would_be_lost(const Message& message, const VirtualHost& vhost) const;
 
     bool holds_queues_;
+    bool has_begun_in_order_ = false;
     bool has_overtaken_ = false;
     Pace pace_ = Pace::undecided;
     std::optional<Method> admitted_;

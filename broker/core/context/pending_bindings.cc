@@ -3,14 +3,11 @@
 #include "broker/core/message/delay.h"
 #include "broker/core/topology/virtual_host.h"
 
-#include <set>
-#include <vector>
-
 namespace lvt::broker {
 namespace {
 
 template <class Binding>
-BindingKey key_of(const Binding& binding) {
+BindingKey identity_of(const Binding& binding) {
     return {
         binding.to_queue,
         binding.destination,
@@ -18,32 +15,71 @@ BindingKey key_of(const Binding& binding) {
         Bytes(binding.arguments.bytes())};
 }
 
-/// An exchange that chooses among its bindings could choose any of them, so it counts as a fanout.
-ExchangeType stand_in_type(const Exchange* exchange) {
-    const ExchangeType type = exchange ? exchange->type() : ExchangeType::fanout;
-    const bool filters = type == ExchangeType::direct || type == ExchangeType::topic ||
-                         type == ExchangeType::headers;
-    return filters ? type : ExchangeType::fanout;
+std::pair<bool, ByteView> identity_of(const Destination& destination) {
+    if (destination.queue) return {true, destination.queue->name};
+    return {false, destination.exchange->name()};
+}
+
+/// Returns true if each binding of such an exchange matches only some messages.
+bool filters(ExchangeType type) {
+    return type == ExchangeType::direct || type == ExchangeType::topic ||
+           type == ExchangeType::headers;
+}
+
+/// Follows the message as VirtualHost::route does. `match` returns one exchange's destinations.
+template <class Match>
+std::set<ByteView> find_receivers(const Message& message, const VirtualHost& vhost, Match match) {
+    std::set<ByteView> queues;
+    std::set<ByteView> seen;
+    std::vector<ByteView> ahead{message.exchange()};
+    while (!ahead.empty()) {
+        const Exchange* const exchange = vhost.find_exchange(ahead.back());
+        ahead.pop_back();
+        if (!exchange || !seen.insert(exchange->name()).second) continue;
+        if (exchange->delay_queue() && delay_of(message) > 0) {
+            queues.insert(exchange->delay_queue()->name);
+            continue;
+        }
+        const std::vector<Destination> matches = match(*exchange);
+        for (const Destination& to : matches) {
+            if (to.queue) queues.insert(to.queue->name);
+            if (to.exchange) ahead.emplace_back(to.exchange->name());
+        }
+        if (const auto alternate = exchange->alternate(); alternate && matches.empty())
+            ahead.push_back(*alternate);
+    }
+    return queues;
 }
 
 }  // namespace
 
-Exchange& PendingBindings::stand_in(const Bytes& name, const VirtualHost& vhost) {
-    const Exchange* const real = vhost.find_exchange(name);
-    Exchange& exchange = stand_ins_.try_emplace(name, name, stand_in_type(real)).first->second;
-    if (real) exchange.matches_integers_with_floats = real->matches_integers_with_floats;
-    return exchange;
+PendingBindings::Changes& PendingBindings::changes_of(
+    const Bytes& exchange, const VirtualHost& vhost) {
+    const Exchange* const real = vhost.find_exchange(exchange);
+    const ExchangeType type = real && filters(real->type()) ? real->type() : ExchangeType::fanout;
+    Changes& changes = exchanges_.try_emplace(exchange, exchange, type).first->second;
+    changes.added.matches_integers_with_floats = changes.removed.matches_integers_with_floats =
+        !real || real->matches_integers_with_floats;
+    return changes;
+}
+
+Destination PendingBindings::stand_in_for(const BindingKey& key, const VirtualHost& vhost) {
+    if (!key.to_queue) return {.exchange = &changes_of(key.destination, vhost).added};
+    QueueEntry& queue = queues_[key.destination];
+    queue.name = key.destination;
+    return {.queue = &queue};
 }
 
 void PendingBindings::add(const MetadataCommand& command, const VirtualHost& vhost) {
-    if (const auto* const binding = std::get_if<PutBinding>(&command)) {
-        is_bound_[{binding->source, key_of(*binding)}] = true;
-        Exchange* const next = binding->to_queue ? nullptr : &stand_in(binding->destination, vhost);
-        stand_in(binding->source, vhost).bind(key_of(*binding), {nullptr, next});
-    } else if (const auto* const deletion = std::get_if<DeleteBinding>(&command)) {
-        is_bound_[{deletion->source, key_of(*deletion)}] = false;
-        stand_in(deletion->source, vhost).unbind(key_of(*deletion));
-    }
+    const auto note = [&](const auto& binding, bool is_bound) {
+        const BindingKey key = identity_of(binding);
+        is_bound_[{binding.source, key}] = is_bound;
+        Changes& changes = changes_of(binding.source, vhost);
+        (is_bound ? changes.removed : changes.added).unbind(key);
+        (is_bound ? changes.added : changes.removed).bind(key, stand_in_for(key, vhost));
+    };
+    if (const auto* const binding = std::get_if<PutBinding>(&command)) note(*binding, true);
+    if (const auto* const deletion = std::get_if<DeleteBinding>(&command)) note(*deletion, false);
 }
 
 std::optional<bool> PendingBindings::will_be_bound(
@@ -53,29 +89,36 @@ std::optional<bool> PendingBindings::will_be_bound(
     return pending->second;
 }
 
-bool PendingBindings::would_route(
+/// A destination counts as removed even if a second binding still leads there.
+void PendingBindings::apply_changes(
+    const Exchange& exchange, const Message& message, std::span<const Bytes> more_keys,
+    std::vector<Destination>& matches) const {
+    const auto changes = exchanges_.find(exchange.name());
+    if (changes == exchanges_.end()) return;
+    std::vector<Destination> unbound;
+    changes->second.removed.match(message, more_keys, 0, unbound);
+    std::set<std::pair<bool, ByteView>> gone;
+    for (const Destination& to : unbound) gone.insert(identity_of(to));
+    std::erase_if(matches, [&](const Destination& to) { return gone.contains(identity_of(to)); });
+    // An exchange that chooses one destination may as well choose an existing one.
+    const bool chooses = !filters(exchange.type()) && exchange.type() != ExchangeType::fanout;
+    if (!chooses || matches.empty()) changes->second.added.match(message, more_keys, 0, matches);
+}
+
+PendingBindings::Receivers PendingBindings::receivers(
     const Message& message, std::span<const Bytes> more_keys, const VirtualHost& vhost) const {
-    std::set<ByteView> seen;
-    std::vector<ByteView> ahead{message.exchange()};
-    while (!ahead.empty()) {
-        const ByteView name = ahead.back();
-        ahead.pop_back();
-        const Exchange* const real = vhost.find_exchange(name);
-        if (!real || !seen.insert(name).second) continue;
-        // A delayed message is routed later, by the bindings of that time.
-        if (real->delay_queue() && delay_of(message) > 0) return true;
+    const auto match_before = [&](const Exchange& exchange) {
         std::vector<Destination> matches;
-        real->match(message, more_keys, 0, matches);
-        if (const auto added = stand_ins_.find(name); added != stand_ins_.end())
-            added->second.match(message, more_keys, 0, matches);
-        for (const Destination& to : matches) {
-            if (!to.exchange) return true;
-            ahead.emplace_back(to.exchange->name());
-        }
-        if (const auto alternate = real->alternate(); alternate && matches.empty())
-            ahead.push_back(*alternate);
-    }
-    return false;
+        exchange.match(message, more_keys, 0, matches);
+        return matches;
+    };
+    const auto match_after = [&](const Exchange& exchange) {
+        std::vector<Destination> matches = match_before(exchange);
+        apply_changes(exchange, message, more_keys, matches);
+        return matches;
+    };
+    return {
+        find_receivers(message, vhost, match_before), find_receivers(message, vhost, match_after)};
 }
 
 }  // namespace lvt::broker

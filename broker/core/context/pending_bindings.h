@@ -3,12 +3,15 @@
 #pragma once
 
 #include "broker/core/api/metadata_command.h"
+#include "broker/core/queue/queue_entry.h"
 #include "broker/core/topology/exchange.h"
 
 #include <map>
 #include <optional>
+#include <set>
 #include <span>
 #include <utility>
+#include <vector>
 
 namespace lvt::broker {
 
@@ -16,21 +19,40 @@ class VirtualHost;
 
 class PendingBindings {
 public:
+    /// These are the names of the queues that get a message, before and after the pending changes.
+    /// They are valid until this object or the topology changes.
+    struct Receivers {
+        std::set<ByteView> before;
+        std::set<ByteView> after;
+    };
+
     /// Ignores a command that neither adds nor removes a binding.
     void add(const MetadataCommand& command, const VirtualHost& vhost);
+    bool empty() const { return is_bound_.empty(); }
     /// Tells whether the binding will exist, or returns nothing if no pending change names it.
     std::optional<bool> will_be_bound(const Bytes& source, const BindingKey& key) const;
-    /// Returns true if the existing and the new bindings together lead the message to a queue.
-    bool would_route(
+    /// `more_keys` are the routing keys of the message's CC and BCC headers.
+    Receivers receivers(
         const Message& message, std::span<const Bytes> more_keys, const VirtualHost& vhost) const;
 
 private:
-    Exchange& stand_in(const Bytes& name, const VirtualHost& vhost);
+    /// These exchanges match a message against the pending bindings of the one with their name.
+    struct Changes {
+        Changes(const Bytes& name, ExchangeType type) : added(name, type), removed(name, type) {}
+        Exchange added;
+        Exchange removed;
+    };
+
+    Changes& changes_of(const Bytes& exchange, const VirtualHost& vhost);
+    Destination stand_in_for(const BindingKey& key, const VirtualHost& vhost);
+    void apply_changes(
+        const Exchange& exchange, const Message& message, std::span<const Bytes> more_keys,
+        std::vector<Destination>& matches) const;
 
     std::map<std::pair<Bytes, BindingKey>, bool> is_bound_;
-    /// Each of these has only the new bindings of the exchange with its name. Their destinations
-    /// are other stand-ins, or null for a queue, because the real objects may be deleted meanwhile.
-    std::map<Bytes, Exchange, std::less<>> stand_ins_;
+    std::map<Bytes, Changes> exchanges_;
+    /// A destination is a stand-in that has only a name, because the real one may be deleted.
+    std::map<Bytes, QueueEntry> queues_;
 };
 
 }  // namespace lvt::broker

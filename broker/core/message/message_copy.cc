@@ -78,13 +78,25 @@ void add_copy_keys(const std::optional<amqp::FieldValue>& header, std::vector<By
     });
 }
 
-std::vector<Bytes> copy_keys(const Message& message) {
+namespace {
+
+std::vector<Bytes> find_copy_keys(const Message& message, bool includes_bcc) {
     std::vector<Bytes> keys;
     const ByteView headers = amqp::Properties(message.properties()).headers().value_or(ByteView());
     if (!may_name_copies(headers)) return keys;
     add_copy_keys(amqp::TableView(headers).find("CC"), keys);
-    if (message.hides_bcc()) add_copy_keys(amqp::TableView(headers).find("BCC"), keys);
+    if (includes_bcc) add_copy_keys(amqp::TableView(headers).find("BCC"), keys);
     return keys;
+}
+
+}  // namespace
+
+std::vector<Bytes> copy_keys(const Message& message) {
+    return find_copy_keys(message, message.hides_bcc());
+}
+
+std::vector<Bytes> published_copy_keys(const Message& message) {
+    return find_copy_keys(message, true);
 }
 
 }  // namespace lvt::broker

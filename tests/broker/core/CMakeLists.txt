@@ -52,6 +52,7 @@ leveret_test(core_cluster_test
         remote/remote_links_test.cc
         remote/remote_loss_test.cc
         remote/remote_queue_test.cc
+        failover/exited_publish_test.cc
         failover/exited_script_test.cc
         failover/full_queue_failover_test.cc
         failover/late_deletion_test.cc

@@ -136,85 +136,6 @@ TEST_P(ExitedScriptTest, ADeletionAtAnotherNodeMakesRoomWithoutDelayingAPurge) {
     EXPECT_TRUE(exists("b"));
 }
 
-TEST_P(ExitedScriptTest, APublishWaitsOnlyIfItWouldReachNoQueue) {
-    const auto binding = [](const Bytes& queue, const Bytes& key, bool no_wait) {
-        return amqp::QueueBind{
-            .queue = queue, .exchange = "amq.topic", .routing_key = key, .no_wait = no_wait};
-    };
-    client.call<amqp::QueueBindOk>(1, binding("0", "old.*", false));
-    begin_script();
-    client.send(1, binding("1", "new.*", true));
-    client.publish(1, "amq.topic", "old.job", "first");
-    client.publish(1, "amq.topic", "new.job", "second");
-    exit_behind_change();
-    EXPECT_EQ(entry(1, "0").here->order.ready(), 1U);
-    end_script();
-    EXPECT_EQ(rest("1"), std::vector<Bytes>{"second"});
-}
-
-TEST_P(ExitedScriptTest, APublishThatNoNewBindingWouldRouteDelaysNothing) {
-    begin_script();
-    client.send(1, binding_of("1", "amq.topic", "new.*"));
-    client.publish(1, "amq.topic", "other.key", "unroutable");
-    client.publish(1, "amq.direct", "new.key", "unroutable");
-    client.publish(1, "", "0", "at once");
-    exit_behind_change();
-    EXPECT_EQ(entry(1, "0").here->order.ready(), 1U);
-    end_script();
-}
-
-TEST_P(ExitedScriptTest, AnUnroutableEventDoesNotCostAWorkerItsAck) {
-    ASSERT_TRUE(client.get(1, "jobs", false));
-    begin_script();
-    client.send(1, binding_of("1", "amq.topic", "new.*"));
-    client.publish(1, "amq.topic", "audit", "unroutable");
-    client.send(1, amqp::BasicAck{.delivery_tag = 1});
-    exit_behind_change();
-    end_script();
-    EXPECT_TRUE(rest("jobs").empty());
-}
-
-TEST_P(ExitedScriptTest, APublishWaitsForANewBindingOfALaterExchangeOnItsRoute) {
-    const amqp::ExchangeDeclare declaration{
-        .exchange = "first",
-        .type = "direct",
-        .arguments = amqp::Table().add_string("alternate-exchange", "amq.fanout")};
-    client.call<amqp::ExchangeDeclareOk>(1, declaration);
-    begin_script();
-    client.send(1, binding_of("1", "amq.topic", "new.*"));
-    client.send(
-        1, amqp::ExchangeBind{.destination = "amq.topic", .source = "amq.fanout", .no_wait = true});
-    client.publish(1, "first", "other.key", "unroutable");
-    client.publish(1, "", "0", "at once");
-    client.publish(1, "first", "new.key", "job");
-    exit_behind_change();
-    EXPECT_EQ(entry(1, "0").here->order.ready(), 1U);
-    end_script();
-    EXPECT_EQ(rest("1"), std::vector<Bytes>{"job"});
-}
-
-TEST_P(ExitedScriptTest, TheRestOfAGivenUpCloseRunsAtOnce) {
-    begin_script();
-    for (const Bytes& key : names) {
-        client.send(1, binding_of("1", "amq.direct", key));
-        client.publish(1, "", "0", key);
-    }
-    client.send(0, amqp::ConnectionClose{});
-    pass(100);
-    nodes.unstall_all();
-    pass(100);
-    client.drop();
-    pass(100);
-    // The node applies the awaited change, and none of the later ones.
-    nodes.hold_metadata(1, false);
-    for (int step = 0; step < 10'000 && entry(1, "0").here->order.ready() == 0; ++step)
-        nodes.run(1);
-    nodes.hold_metadata(1, true);
-    pass(100);
-    EXPECT_EQ(entry(1, "0").here->order.ready(), names.size());
-    end_script();
-}
-
 TEST_P(ExitedScriptTest, AnExistingBindingIsNotProposedBehindTheUnbindOfAnotherOne) {
     for (const char* const name : {"0", "1"}) bind(client, name, "amq.fanout");
     begin_script();
@@ -274,16 +195,6 @@ TEST_P(ExitedScriptTest, AJobStaysIfTheResultOfAWorkerThatHasGoneOvertakesItsQue
     EXPECT_EQ(entry(1, "jobs").here->order.ready(), 1U);
     end_script();
     EXPECT_TRUE(exists("results"));
-}
-
-TEST_P(ExitedScriptTest, APublishThatReachesAQueueDoesNotWaitForAnotherBinding) {
-    bind(client, "0", "amq.fanout");
-    begin_script();
-    client.send(1, amqp::QueueBind{.queue = "1", .exchange = "amq.fanout", .no_wait = true});
-    client.publish(1, "amq.fanout", "", "at once");
-    exit_behind_change();
-    EXPECT_EQ(entry(1, "0").here->order.ready(), 1U);
-    end_script();
 }
 
 TEST_P(ExitedScriptTest, AScriptWithAPurgeRunsWhollyAtOnce) {
