@@ -108,7 +108,6 @@ protected:
 
 }  // namespace
 
-/// RocksDB 7.8 remembers the compaction's error otherwise, and the flush is neither installed nor taken back: whoever flushes next waits for ever.
 TEST_F(ChunkDbTest, AMessageThatWasStoredTwiceIsReadOnce) {
     open();
     const QueueUid queue{1};
@@ -128,16 +127,26 @@ TEST_F(ChunkDbTest, AMessageThatWasStoredTwiceIsReadOnce) {
     EXPECT_EQ(read_cold(*db, lanes, {queue, 1, 3, 1000}, live).value().messages.size(), 2u);
 }
 
+/// RocksDB 7.8 remembers the compaction's error otherwise, and the flush is neither installed nor taken back: whoever flushes next waits for ever.
 TEST_F(ChunkDbTest, AFlushGoesOnBesideACompactionThatFindsNoRoom) {
     std::atomic<int> tables{-1000};
+    std::promise<void> flush_began;
     std::promise<void> flush_goes_on;
+    std::promise<void> options_written;
     std::promise<void> compaction_failed;
     std::once_flag first_failure;
     on_create = [&](const Path& path) {
         if (path.extension() != ".sst") return;
         const int number = ++tables;
-        if (number == 1) flush_goes_on.get_future().wait();
-        if (number == 2) fs.set_capacity(fs.used_bytes());
+        if (number == 1) {
+            flush_began.set_value();
+            flush_goes_on.get_future().wait();
+        }
+        if (number == 2) {
+            // A write of the options that met the full disk would get the room back.
+            options_written.get_future().wait();
+            fs.set_capacity(fs.used_bytes());
+        }
     };
     options.memtable_bytes = 24 << 20;
     options.on_error = [&](const Error& error) {
@@ -153,9 +162,11 @@ TEST_F(ChunkDbTest, AFlushGoesOnBesideACompactionThatFindsNoRoom) {
     }
     tables = 0;
     std::uint64_t number = 10;
-    // The first memtable is full, and its flush waits.
-    while (tables == 0) write(number++, 1 << 20);
+    // These writes fill only the first memtable. More could stall behind its waiting flush.
+    while (number < 22) write(number++, 1 << 20);
+    flush_began.get_future().wait();
     db->let_compact_itself(true);
+    options_written.set_value();
     compaction_failed.get_future().wait();
     fs.set_capacity(kPlenty);
     flush_goes_on.set_value();
