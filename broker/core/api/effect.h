@@ -76,6 +76,8 @@ struct ChannelFailed {
 struct SessionFailed {
     SessionId session;
     Boxed<amqp::AmqpError> error;
+    /// The core still runs the session's commands, so that it can publish its will.
+    bool is_dismissal = false;
 };
 
 struct LoginDecided {

@@ -320,7 +320,8 @@ void Sessions::resume(ChannelState& channel) {
 void Sessions::dismiss(SessionState& session, AmqpError error) {
     if (session.closing || session.is_dismissed) return;
     (session.vhost && session.traits.has_will ? session.is_dismissed : session.closing) = true;
-    core_.effects(session.lane).push_back(SessionFailed{session.id, std::move(error)});
+    core_.effects(session.lane)
+        .push_back(SessionFailed{session.id, std::move(error), session.is_dismissed});
 }
 
 void Sessions::force_close(SessionState& session, Bytes reason) {

@@ -56,6 +56,8 @@ public:
         requests_.shrink_to_fit();
     }
 
+    /// Opens the channel for a check that the client has not asked for, so no limit may refuse it.
+    void open_exempt(ChannelId channel) { open(channel, true); }
     /// Exempts all further channels from limits, because a refusal would drop the will.
     void prepare_close() { is_closing_ = true; }
 
@@ -71,12 +73,12 @@ private:
         Done done;
     };
 
-    void open(ChannelId channel) {
+    void open(ChannelId channel, bool is_exempt = false) {
         if (core_.is_open(channel)) return;
         // While kGroupChannel exists, it must not take the place of another one.
         const bool has_group_channel = channel == kGroupChannel || core_.is_open(kGroupChannel) ||
                                        core_.unanswered_closes(kGroupChannel) > 0;
-        core_.open_channel(channel, false, is_closing_ || has_group_channel);
+        core_.open_channel(channel, false, is_exempt || is_closing_ || has_group_channel);
         if (channel != kTopologyChannel) core_.perform(channel, amqp::ConfirmSelect{true});
     }
     Done take_request(ChannelId channel);

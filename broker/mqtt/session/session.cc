@@ -268,7 +268,8 @@ void Session::apply(const SessionFailed& failed) {
     context_.fail(*failed.error);
     if (state_ <= State::running) report_failure();
     if (state_ != State::draining) return;
-    if (failed.error->code != amqp::ReplyCode::connection_forced) return close_in_core();
+    if (!failed.is_dismissal && failed.error->code != amqp::ReplyCode::connection_forced)
+        return close_in_core();
     context_.deadline = context_.now.monotonic + kDismissalTimeout;
 }
 

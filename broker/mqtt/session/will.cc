@@ -41,6 +41,7 @@ void Will::prepare(
             context.link.perform(std::move(remove), on_queue_checked);
         });
     };
+    context.link.open_exempt(kTopologyChannel);
     context.link.may_publish(context.config.exchange, key, on_topic_checked);
 }
 

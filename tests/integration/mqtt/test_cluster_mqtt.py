@@ -159,6 +159,19 @@ class ClusterMqtt(OperateCase):
         await_true(lambda: read_retained(self.ports[second], "status/#", 1) ==
                    {"status/device": "offline"}, second.log)
 
+    def test_a_will_needs_its_permission_if_a_limit_of_channels_ends_its_connection(self):
+        node = self.nodes[0]
+        watcher, _ = self.connect(node, "watcher")
+        watcher.subscribe({"status/+": 0})
+        devices = [self.connect(node, name, will=Message(f"status/{name}", name, qos=1))[0]
+                   for name in ("denied", "granted")]
+        self.ctl(node, "set_topic_permissions", "guest", "amq.topic", "granted", ".*")
+        self.ctl(node, "set_user_limits", "guest", '{"max-channels": 0}')
+        for device in devices:
+            device.send(device.publish_bytes(Message("status/granted", "no", qos=1, packet_id=1)))
+            device.expect(DISCONNECT)
+        self.assertEqual(b"granted", watcher.message_of(watcher.read()).payload)
+
     def test_a_publish_fails_only_if_the_full_queues_of_all_shards_and_nodes_reject_it(self):
         self.ctl(self.nodes[0], "set_policy", "limit", "^mqtt-subscription-",
                  '{"max-length": 1, "overflow": "reject-publish"}', "--apply-to", "queues")

@@ -133,6 +133,13 @@ class ChannelLimit(MqttCase):
             self.assertEqual(b"will", self.receive(watcher).payload)
             self.done(204, "DELETE", self.LIMIT)
 
+    def test_the_check_of_a_will_does_not_refuse_a_client_without_an_id(self):
+        watcher = self.client("watcher", properties=LASTING)
+        watcher.subscribe({"gone/#": 1})
+        self.done(204, "PUT", self.LIMIT, {"value": 0})
+        self.client("", will=Message("gone/w", "will", 1)).close()
+        self.assertEqual(b"will", self.receive(watcher).payload)
+
     def test_a_will_is_published_if_the_limit_ends_the_connection(self):
         watcher = self.client("watcher", properties=LASTING)
         watcher.subscribe({"gone/#": 1})
