@@ -103,9 +103,8 @@ bool ChangePipeline::admitted_creates(const VirtualHost& vhost) const {
     return name.second.empty() || (!exists(vhost, name) && !is_yet_to_create(vhost, name));
 }
 
-/// A script that runs wholly at once publishes by the definitions from before it, so only a message
-/// that reaches no queue counts. One that has begun in order may be between an unbind and the
-/// binding that replaces it, so each queue counts.
+/// A script that runs at once publishes by the routes from before it, so only a message that
+/// reaches no queue counts. Once some of those routes are gone, each queue counts.
 bool ChangePipeline::would_be_lost(const Message& message, const VirtualHost& vhost) const {
     if (message.exchange().empty()) {
         std::vector<Bytes> names = published_copy_keys(message);
@@ -115,14 +114,14 @@ bool ChangePipeline::would_be_lost(const Message& message, const VirtualHost& vh
         };
         const auto is_there = [&](const Bytes& name) { return exists(vhost, {Kind::queue, name}); };
         return std::ranges::any_of(names, is_new) &&
-               (has_begun_in_order_ || std::ranges::none_of(names, is_there));
+               (has_removed_in_order_ || std::ranges::none_of(names, is_there));
     }
     if (!vhost.find_exchange(message.exchange()))
         return is_yet_to_create(vhost, {Kind::exchange, Bytes(message.exchange())});
     if (pending_.bindings.empty()) return false;
     const auto [before, after] =
         pending_.bindings.receivers(message, published_copy_keys(message), vhost);
-    return !std::ranges::includes(before, after) && (has_begun_in_order_ || before.empty());
+    return !std::ranges::includes(before, after) && (has_removed_in_order_ || before.empty());
 }
 
 /// Returns true if the command would fail or have no effect before the pending changes are applied.
@@ -157,12 +156,18 @@ ChangePipeline::Verdict ChangePipeline::admit(
     const std::list<LaneCommand>& script, const VirtualHost& vhost, const Rules& rules) {
     admitted_ = describe(script.front(), vhost, rules);
     is_hurried_ = false;
-    has_begun_in_order_ |= !rules.is_client_gone;
+    if (!rules.is_client_gone) {
+        has_removed_in_order_ |=
+            admitted_ ? (admitted_->effect & kRemoves) != 0 : may_remove_messages(script.front());
+    }
     if (!rules.is_client_gone || pace_ == Pace::in_order) return admit_in_order();
     const bool needs_change = !has_overtaken_ && needs_pending_change(script.front(), vhost);
     const bool creates = admitted_creates(vhost);
     const bool may_exceed_limit = creates && rules.is_near_limit && pending_.effects != kNoEffect;
-    if (pace_ == Pace::undecided && (needs_change || may_exceed_limit)) {
+    // As a dead letter or after a delay, any message may need the route that is being replaced.
+    const bool may_lack_route =
+        has_removed_in_order_ && std::holds_alternative<Publish>(script.front());
+    if (pace_ == Pace::undecided && (needs_change || may_exceed_limit || may_lack_route)) {
         // A late removal would take the messages of the next program. A late end of the connection
         // would do that too, or lock it out.
         const bool must_hurry = holds_queues_ || std::ranges::any_of(script, may_remove_messages);

@@ -20,7 +20,7 @@ std::pair<bool, ByteView> identity_of(const Destination& destination) {
     return {false, destination.exchange->name()};
 }
 
-/// Returns true if each binding of such an exchange matches only some messages.
+/// Returns true if a binding's key or arguments select its messages. Otherwise it may get any.
 bool filters(ExchangeType type) {
     return type == ExchangeType::direct || type == ExchangeType::topic ||
            type == ExchangeType::headers;
@@ -97,12 +97,14 @@ void PendingBindings::apply_changes(
     if (changes == exchanges_.end()) return;
     std::vector<Destination> unbound;
     changes->second.removed.match(message, more_keys, 0, unbound);
+    if (!unbound.empty() && !filters(exchange.type())) {
+        // An exchange that chooses one binding may now choose any of the others.
+        for (const auto& [key, to] : exchange.bindings()) matches.push_back(to);
+    }
     std::set<std::pair<bool, ByteView>> gone;
     for (const Destination& to : unbound) gone.insert(identity_of(to));
     std::erase_if(matches, [&](const Destination& to) { return gone.contains(identity_of(to)); });
-    // An exchange that chooses one destination may as well choose an existing one.
-    const bool chooses = !filters(exchange.type()) && exchange.type() != ExchangeType::fanout;
-    if (!chooses || matches.empty()) changes->second.added.match(message, more_keys, 0, matches);
+    changes->second.added.match(message, more_keys, 0, matches);
 }
 
 PendingBindings::Receivers PendingBindings::receivers(

@@ -2,6 +2,8 @@
 
 #include "protocol/amqp/properties.h"
 
+#include <algorithm>
+
 namespace lvt::broker {
 
 namespace {
@@ -96,7 +98,10 @@ std::vector<Bytes> copy_keys(const Message& message) {
 }
 
 std::vector<Bytes> published_copy_keys(const Message& message) {
-    return find_copy_keys(message, true);
+    std::vector<Bytes> keys = find_copy_keys(message, true);
+    std::ranges::sort(keys);
+    keys.erase(std::ranges::unique(keys).begin(), keys.end());
+    return keys;
 }
 
 }  // namespace lvt::broker

@@ -47,7 +47,7 @@ inline bool may_name_copies(ByteView headers) { return headers.find("CC") != Byt
 void add_copy_keys(const std::optional<amqp::FieldValue>& header, std::vector<Bytes>& keys);
 /// The routing keys of a message's CC header, and of its hidden BCC header.
 std::vector<Bytes> copy_keys(const Message& message);
-/// Returns the same for a message whose publish has yet to run, and to hide its BCC header.
+/// Returns each key of both headers once. It is for a message whose publish has not run yet.
 std::vector<Bytes> published_copy_keys(const Message& message);
 
 }  // namespace lvt::broker

@@ -151,6 +151,29 @@ TEST_P(ExitedPublishTest, TheRestOfAGivenUpCloseRunsAtOnce) {
     end_script();
 }
 
+TEST_P(ExitedPublishTest, AGivenUpCloseReplacesTheRouteOfDeadLettersBeforeItPublishes) {
+    const amqp::QueueDeclare declaration{
+        .queue = "full",
+        .arguments = amqp::Table()
+                         .add_long("x-max-length", 0)
+                         .add_string("x-dead-letter-exchange", "amq.fanout")};
+    client.call<amqp::QueueDeclareOk>(1, declaration);
+    const amqp::ExchangeBind old{.destination = "amq.direct", .source = "amq.fanout"};
+    client.call<amqp::ExchangeBindOk>(1, old);
+    begin_script();
+    client.send(
+        1,
+        amqp::ExchangeUnbind{
+            .destination = old.destination, .source = old.source, .no_wait = true});
+    client.send(1, binding_of("0", "amq.fanout", ""));
+    // This removal has run before the publish, so it is no reason to hurry that.
+    client.send(1, amqp::QueueDelete{.queue = "1", .no_wait = true});
+    client.publish(1, "", "full", "job");
+    give_up_close();
+    end_script();
+    EXPECT_EQ(rest("0"), std::vector<Bytes>{"job"});
+}
+
 TEST_P(ExitedPublishTest, AGivenUpCloseDoesNotPublishBetweenAnUnbindAndItsReplacement) {
     bind(client, "0", "amq.fanout");
     client.send(1, binding_of("1", "amq.topic", "#"));
