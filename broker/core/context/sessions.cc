@@ -324,6 +324,17 @@ void Sessions::dismiss(SessionState& session, AmqpError error) {
         .push_back(SessionFailed{session.id, std::move(error), session.is_dismissed});
 }
 
+void Sessions::refuse_channel(SessionState& session, const AmqpError& error) {
+    dismiss(session, error);
+    if (session.closing) return;
+    // An ack on another channel would remove the job whose result the refused channel has dropped.
+    std::vector<ChannelId> consuming;
+    for (const auto& [id, channel] : session.channels)
+        if (!channel->consumers.empty() || channel->remote) consuming.push_back(id);
+    for (const ChannelId id : consuming)
+        if (ChannelState* const channel = session.channel(id)) fail_channel(*channel, error);
+}
+
 void Sessions::force_close(SessionState& session, Bytes reason) {
     dismiss(session, {ReplyCode::connection_forced, std::move(reason), 0, 0, true});
 }

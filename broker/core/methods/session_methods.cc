@@ -96,7 +96,7 @@ void SessionMethods::perform(LaneIndex lane, OpenChannel& command) {
     if (!session || session->closing) return;
     if (session->channel(command.channel)) sessions_.retire_channel(*session, command.channel);
     const Done limit = command.is_exempt ? Done() : client_limits_.check_channel(*session);
-    if (limit.has_error()) return sessions_.dismiss(*session, limit.error());
+    if (limit.has_error()) return sessions_.refuse_channel(*session, limit.error());
     ChannelState& opened = sessions_.add_channel(*session, command.channel);
     if (command.answer) sessions_.reply(opened, amqp::ChannelOpenOk{});
 }

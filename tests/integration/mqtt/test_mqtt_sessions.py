@@ -152,6 +152,19 @@ class ChannelLimit(MqttCase):
             self.assertEqual(b"will", self.receive(watcher).payload)
             self.done(204, "DELETE", self.LIMIT)
 
+    def test_an_ack_does_not_run_behind_a_refused_publish(self):
+        worker = self.client("worker", properties=LASTING)
+        worker.subscribe({"jobs": 1})
+        self.publish(self.client("sender"), "jobs", "job")
+        job = worker.message_of(worker.expect(wire.PUBLISH))
+        self.done(204, "PUT", self.LIMIT, {"value": 0})
+        worker.send(worker.publish_bytes(Message("results", "result", 1, False, 9)) +
+                    wire.acknowledgement(wire.PUBACK, job.packet_id))
+        worker.expect(wire.DISCONNECT)
+        self.done(204, "DELETE", self.LIMIT)
+        worker = self.client("worker", clean=False, present=True, properties=LASTING)
+        self.assertEqual(b"job", self.receive(worker).payload)
+
     def test_a_group_ends(self):
         member = self.client("member", properties=LASTING)
         member.subscribe({"$share/g/jobs": 1})
