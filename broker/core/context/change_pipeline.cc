@@ -104,7 +104,7 @@ bool ChangePipeline::admitted_creates(const VirtualHost& vhost) const {
 }
 
 /// A script that runs at once publishes by the routes from before it, so only a message that
-/// reaches no queue counts. Once some of those routes are gone, each queue counts.
+/// reaches no queue counts. Once a part of the script has run in order, each queue counts.
 bool ChangePipeline::would_be_lost(const Message& message, const VirtualHost& vhost) const {
     if (message.exchange().empty()) {
         std::vector<Bytes> names = published_copy_keys(message);
@@ -114,14 +114,15 @@ bool ChangePipeline::would_be_lost(const Message& message, const VirtualHost& vh
         };
         const auto is_there = [&](const Bytes& name) { return exists(vhost, {Kind::queue, name}); };
         return std::ranges::any_of(names, is_new) &&
-               (has_removed_in_order_ || std::ranges::none_of(names, is_there));
+               (has_begun_in_order_ || std::ranges::none_of(names, is_there));
     }
     if (!vhost.find_exchange(message.exchange()))
         return is_yet_to_create(vhost, {Kind::exchange, Bytes(message.exchange())});
     if (pending_.bindings.empty()) return false;
-    const auto [before, after] =
-        pending_.bindings.receivers(message, published_copy_keys(message), vhost);
-    return !std::ranges::includes(before, after) && (has_removed_in_order_ || before.empty());
+    const std::vector<Bytes> keys = published_copy_keys(message);
+    const std::set<ByteView> before = PendingBindings::receivers_before(message, keys, vhost);
+    if (!has_begun_in_order_ && !before.empty()) return false;
+    return !std::ranges::includes(before, pending_.bindings.receivers_after(message, keys, vhost));
 }
 
 /// Returns true if the command would fail or have no effect before the pending changes are applied.
@@ -157,6 +158,7 @@ ChangePipeline::Verdict ChangePipeline::admit(
     admitted_ = describe(script.front(), vhost, rules);
     is_hurried_ = false;
     if (!rules.is_client_gone) {
+        has_begun_in_order_ = true;
         has_removed_in_order_ |=
             admitted_ ? (admitted_->effect & kRemoves) != 0 : may_remove_messages(script.front());
     }

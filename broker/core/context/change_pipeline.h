@@ -101,6 +101,7 @@ private:
     bool would_be_lost(const Message& message, const VirtualHost& vhost) const;
 
     bool holds_queues_;
+    bool has_begun_in_order_ = false;
     /// A removal ran while the client awaited its close. The script may have yet to replace that
     /// route, so running the rest at once could lose what the old and the new route would deliver.
     bool has_removed_in_order_ = false;

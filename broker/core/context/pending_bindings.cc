@@ -26,7 +26,7 @@ bool filters(ExchangeType type) {
            type == ExchangeType::headers;
 }
 
-/// Follows the message as VirtualHost::route does. `match` returns one exchange's destinations.
+/// Follows the message as VirtualHost::route does. `match` adds one exchange's destinations.
 template <class Match>
 std::set<ByteView> find_receivers(const Message& message, const VirtualHost& vhost, Match match) {
     std::set<ByteView> queues;
@@ -40,7 +40,8 @@ std::set<ByteView> find_receivers(const Message& message, const VirtualHost& vho
             queues.insert(exchange->delay_queue()->name);
             continue;
         }
-        const std::vector<Destination> matches = match(*exchange);
+        std::vector<Destination> matches;
+        match(*exchange, matches);
         for (const Destination& to : matches) {
             if (to.queue) queues.insert(to.queue->name);
             if (to.exchange) ahead.emplace_back(to.exchange->name());
@@ -107,20 +108,19 @@ void PendingBindings::apply_changes(
     changes->second.added.match(message, more_keys, 0, matches);
 }
 
-PendingBindings::Receivers PendingBindings::receivers(
-    const Message& message, std::span<const Bytes> more_keys, const VirtualHost& vhost) const {
-    const auto match_before = [&](const Exchange& exchange) {
-        std::vector<Destination> matches;
+std::set<ByteView> PendingBindings::receivers_before(
+    const Message& message, std::span<const Bytes> more_keys, const VirtualHost& vhost) {
+    return find_receivers(message, vhost, [&](const Exchange& exchange, auto& matches) {
         exchange.match(message, more_keys, 0, matches);
-        return matches;
-    };
-    const auto match_after = [&](const Exchange& exchange) {
-        std::vector<Destination> matches = match_before(exchange);
+    });
+}
+
+std::set<ByteView> PendingBindings::receivers_after(
+    const Message& message, std::span<const Bytes> more_keys, const VirtualHost& vhost) const {
+    return find_receivers(message, vhost, [&](const Exchange& exchange, auto& matches) {
+        exchange.match(message, more_keys, 0, matches);
         apply_changes(exchange, message, more_keys, matches);
-        return matches;
-    };
-    return {
-        find_receivers(message, vhost, match_before), find_receivers(message, vhost, match_after)};
+    });
 }
 
 }  // namespace lvt::broker

@@ -19,20 +19,16 @@ class VirtualHost;
 
 class PendingBindings {
 public:
-    /// These are the names of the queues that get a message, before and after the pending changes.
-    /// They are valid until this object or the topology changes.
-    struct Receivers {
-        std::set<ByteView> before;
-        std::set<ByteView> after;
-    };
-
     /// Ignores a command that neither adds nor removes a binding.
     void add(const MetadataCommand& command, const VirtualHost& vhost);
     bool empty() const { return is_bound_.empty(); }
     /// Tells whether the binding will exist, or returns nothing if no pending change names it.
     std::optional<bool> will_be_bound(const Bytes& source, const BindingKey& key) const;
-    /// `more_keys` are the routing keys of the message's CC and BCC headers.
-    Receivers receivers(
+    /// These name the queues that get the message before and after the pending changes, until this
+    /// object or the topology changes. `more_keys` are the keys of its CC and BCC headers.
+    static std::set<ByteView> receivers_before(
+        const Message& message, std::span<const Bytes> more_keys, const VirtualHost& vhost);
+    std::set<ByteView> receivers_after(
         const Message& message, std::span<const Bytes> more_keys, const VirtualHost& vhost) const;
 
 private:

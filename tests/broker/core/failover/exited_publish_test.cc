@@ -174,6 +174,19 @@ TEST_P(ExitedPublishTest, AGivenUpCloseReplacesTheRouteOfDeadLettersBeforeItPubl
     EXPECT_EQ(rest("0"), std::vector<Bytes>{"job"});
 }
 
+TEST_P(ExitedPublishTest, AJobStaysIfTheResultOfAGivenUpCloseMissesOneOfItsQueues) {
+    bind(client, "0", "amq.fanout");
+    ASSERT_TRUE(client.get(1, "jobs", false));
+    begin_script();
+    client.send(1, declaration_of("results"));
+    client.send(1, binding_of("results", "amq.fanout", ""));
+    client.publish(1, "amq.fanout", "", "result");
+    client.send(1, amqp::BasicAck{.delivery_tag = 1});
+    give_up_close();
+    end_script();
+    EXPECT_EQ(rest("jobs"), std::vector<Bytes>{"old"});
+}
+
 TEST_P(ExitedPublishTest, AGivenUpCloseDoesNotPublishBetweenAnUnbindAndItsReplacement) {
     bind(client, "0", "amq.fanout");
     client.send(1, binding_of("1", "amq.topic", "#"));
