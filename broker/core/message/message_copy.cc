@@ -2,7 +2,7 @@
 
 #include "protocol/amqp/properties.h"
 
-#include <algorithm>
+#include <set>
 
 namespace lvt::broker {
 
@@ -97,11 +97,16 @@ std::vector<Bytes> copy_keys(const Message& message) {
     return find_copy_keys(message, message.hides_bcc());
 }
 
+std::vector<Bytes> without_repeats(std::span<const Bytes> keys) {
+    std::set<ByteView> seen;
+    std::vector<Bytes> out;
+    for (const Bytes& key : keys)
+        if (seen.insert(key).second) out.push_back(key);
+    return out;
+}
+
 std::vector<Bytes> published_copy_keys(const Message& message) {
-    std::vector<Bytes> keys = find_copy_keys(message, true);
-    std::ranges::sort(keys);
-    keys.erase(std::ranges::unique(keys).begin(), keys.end());
-    return keys;
+    return without_repeats(find_copy_keys(message, true));
 }
 
 }  // namespace lvt::broker

@@ -5,6 +5,7 @@
 #include "protocol/amqp/table.h"
 
 #include <optional>
+#include <span>
 #include <vector>
 
 namespace lvt::broker {
@@ -47,6 +48,8 @@ inline bool may_name_copies(ByteView headers) { return headers.find("CC") != Byt
 void add_copy_keys(const std::optional<amqp::FieldValue>& header, std::vector<Bytes>& keys);
 /// The routing keys of a message's CC header, and of its hidden BCC header.
 std::vector<Bytes> copy_keys(const Message& message);
+/// Returns each key once, in the order in which the keys first occur.
+std::vector<Bytes> without_repeats(std::span<const Bytes> keys);
 /// Returns each key of both headers once. It is for a message whose publish has not run yet.
 std::vector<Bytes> published_copy_keys(const Message& message);
 

@@ -1,23 +1,11 @@
 #include "broker/core/topology/virtual_host.h"
 
 #include "broker/core/message/delay.h"
+#include "broker/core/message/message_copy.h"
 
 #include <algorithm>
-#include <set>
 
 namespace lvt::broker {
-
-namespace {
-
-std::vector<Bytes> without_repeats(std::span<const Bytes> keys) {
-    std::set<ByteView> seen;
-    std::vector<Bytes> out;
-    for (const Bytes& key : keys)
-        if (seen.insert(key).second) out.push_back(key);
-    return out;
-}
-
-}  // namespace
 
 Exchange* VirtualHost::find_exchange(ByteView name) const {
     const auto found = exchanges_.find(name);
