@@ -3,6 +3,8 @@
 #include "broker/core/message/delay.h"
 #include "broker/core/topology/virtual_host.h"
 
+#include <utility>
+
 namespace lvt::broker {
 namespace {
 
@@ -74,7 +76,6 @@ Destination PendingBindings::stand_in_for(const BindingKey& key, const VirtualHo
 void PendingBindings::add(const MetadataCommand& command, const VirtualHost& vhost) {
     const auto note = [&](const auto& binding, bool is_bound) {
         const BindingKey key = identity_of(binding);
-        is_bound_[{binding.source, key}] = is_bound;
         Changes& changes = changes_of(binding.source, vhost);
         (is_bound ? changes.removed : changes.added).unbind(key);
         (is_bound ? changes.added : changes.removed).bind(key, stand_in_for(key, vhost));
@@ -85,9 +86,11 @@ void PendingBindings::add(const MetadataCommand& command, const VirtualHost& vho
 
 std::optional<bool> PendingBindings::will_be_bound(
     const Bytes& source, const BindingKey& key) const {
-    const auto pending = is_bound_.find({source, key});
-    if (pending == is_bound_.end()) return std::nullopt;
-    return pending->second;
+    const auto changes = exchanges_.find(source);
+    if (changes == exchanges_.end()) return std::nullopt;
+    if (changes->second.added.bindings().contains(key)) return true;
+    if (changes->second.removed.bindings().contains(key)) return false;
+    return std::nullopt;
 }
 
 /// A destination counts as removed even if a second binding still leads there.

@@ -10,7 +10,6 @@
 #include <optional>
 #include <set>
 #include <span>
-#include <utility>
 #include <vector>
 
 namespace lvt::broker {
@@ -21,7 +20,7 @@ class PendingBindings {
 public:
     /// Ignores a command that neither adds nor removes a binding.
     void add(const MetadataCommand& command, const VirtualHost& vhost);
-    bool empty() const { return is_bound_.empty(); }
+    bool empty() const { return exchanges_.empty(); }
     /// Tells whether the binding will exist, or returns nothing if no pending change names it.
     std::optional<bool> will_be_bound(const Bytes& source, const BindingKey& key) const;
     /// These name the queues that get the message before and after the pending changes, until this
@@ -45,7 +44,6 @@ private:
         const Exchange& exchange, const Message& message, std::span<const Bytes> more_keys,
         std::vector<Destination>& matches) const;
 
-    std::map<std::pair<Bytes, BindingKey>, bool> is_bound_;
     std::map<Bytes, Changes> exchanges_;
     /// A destination is a stand-in that has only a name, because the real one may be deleted.
     std::map<Bytes, QueueEntry> queues_;
