@@ -218,6 +218,8 @@ struct SessionState : Principal {
     bool closing = false;
     /// A session with a will has got SessionFailed, and may still publish its will.
     bool is_dismissed = false;
+    /// A limit has refused it a channel. It may open only the exempt ones that its will needs.
+    bool has_refused_channel = false;
     /// If set, a publish or an acknowledgement may be lost. The next close of a channel or of the
     /// connection is answered with 320 and this string literal.
     const char* close_denial = nullptr;

@@ -327,11 +327,13 @@ void Sessions::dismiss(SessionState& session, AmqpError error) {
 void Sessions::refuse_channel(SessionState& session, const AmqpError& error) {
     dismiss(session, error);
     if (session.closing) return;
-    // An ack on another channel would remove the job whose result the refused channel has dropped.
-    std::vector<ChannelId> consuming;
-    for (const auto& [id, channel] : session.channels)
-        if (!channel->consumers.empty() || channel->remote) consuming.push_back(id);
-    for (const ChannelId id : consuming)
+    // No command may run behind those of the refused channel. An ack, for example, would remove
+    // the job whose result was dropped.
+    session.has_refused_channel = true;
+    std::vector<ChannelId> open;
+    open.reserve(session.channels.size());
+    for (const auto& [id, channel] : session.channels) open.push_back(id);
+    for (const ChannelId id : open)
         if (ChannelState* const channel = session.channel(id)) fail_channel(*channel, error);
 }
 

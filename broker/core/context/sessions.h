@@ -127,7 +127,7 @@ public:
     void fail(ChannelState& channel, amqp::AmqpError error);
     /// Closes the channel because its transaction may be incomplete.
     void fail_transaction(ChannelState& channel);
-    /// Dismisses the connection because it may not open a channel. Its will can still run.
+    /// Dismisses the connection because it may not open a channel. Only its will can still run.
     void refuse_channel(SessionState& session, const amqp::AmqpError& error);
     /// Dismisses the connection with 320 CONNECTION_FORCED and this reason.
     void force_close(SessionState& session, Bytes reason);

@@ -94,6 +94,7 @@ void SessionMethods::perform(LaneIndex lane, OpenVhost& command) {
 void SessionMethods::perform(LaneIndex lane, OpenChannel& command) {
     SessionState* const session = sessions_.find(lane, command.session);
     if (!session || session->closing) return;
+    if (session->has_refused_channel && !command.is_exempt) return;
     if (session->channel(command.channel)) sessions_.retire_channel(*session, command.channel);
     const Done limit = command.is_exempt ? Done() : client_limits_.check_channel(*session);
     if (limit.has_error()) return sessions_.refuse_channel(*session, limit.error());

@@ -165,6 +165,28 @@ class ChannelLimit(MqttCase):
         worker = self.client("worker", clean=False, present=True, properties=LASTING)
         self.assertEqual(b"job", self.receive(worker).payload)
 
+    def test_an_unsubscribe_does_not_run_behind_a_refused_publish(self):
+        sender = self.client("sender")
+        # A SUBSCRIBE ahead of the publish leaves the channel open that the UNSUBSCRIBE needs.
+        for name, channels, ahead in (("closed", 1, {}), ("open", 2, {"other": 1})):
+            with self.subTest(name):
+                self.add_user(name)
+                limit = f"/user-limits/{name}/max-channels"
+                options = {"login": (name, "pw"), "properties": LASTING}
+                device = self.client(name, **options)
+                device.subscribe({name: 1})
+                self.done(204, "PUT", limit, {"value": channels})
+                device.send((device.subscribe_bytes(ahead) if ahead else b"") +
+                            device.publish_bytes(Message("results", "result", 1, False, 9)) +
+                            wire.packet(wire.UNSUBSCRIBE, b"\0\7\0" + wire.text(name)))
+                if ahead:
+                    device.expect(wire.SUBACK)
+                device.expect(wire.DISCONNECT)
+                self.done(204, "DELETE", limit)
+                self.publish(sender, name, "command")
+                device = self.client(name, clean=False, present=True, **options)
+                self.assertEqual(b"command", self.receive(device).payload)
+
     def test_a_group_ends(self):
         member = self.client("member", properties=LASTING)
         member.subscribe({"$share/g/jobs": 1})
