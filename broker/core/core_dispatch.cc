@@ -22,7 +22,7 @@ constexpr std::size_t kFewQueues = 16;
 [[gnu::noinline]] ChannelState* reopen_for_will(
     Sessions& sessions, LaneIndex lane, const Publish& will) {
     SessionState* const session = sessions.find(lane, will.session);
-    if (!session || session->closing || !session->vhost) return nullptr;
+    if (!session || !session->takes_commands() || !session->vhost) return nullptr;
     if (!will.message->exchange().empty()) return &sessions.add_channel(*session, will.channel);
     session->close_denial = SessionClosed::kWillDropped;
     return nullptr;

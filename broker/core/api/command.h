@@ -121,7 +121,8 @@ struct OpenChannel {
     SessionId session;
     ChannelId channel;
     bool answer = false;
-    /// The broker briefly needs the channel to finish a client's work, so no limit refuses it.
+    /// The broker briefly needs the channel to finish a client's work, so no limit refuses it or
+    /// counts it.
     bool is_exempt = false;
 };
 
@@ -131,6 +132,12 @@ struct CloseChannel {
     SessionId session;
     ChannelId channel;
     std::vector<SlotProgress> progress;
+};
+
+/// The commands from here to CloseSession end a session that may have a will. They run even if a
+/// limit has refused it a channel. The core does not answer.
+struct BeginClose {
+    SessionId session;
 };
 
 /// connection.close of the client, or its socket has gone, or the lane found a fatal error. Answer: SessionClosed, when all
@@ -351,7 +358,8 @@ struct AnnounceSettle {
 
 using LaneCommandVariant = std::variant<
     Publish, Settle, DeliveriesTaken, Perform, Consume, Cancel, Recover, OpenChannel, CloseChannel,
-    Login, OpenVhost, CloseSession, Lease, TakeHeld, Attach, Pick, PublishOnce, AnnounceSettle>;
+    Login, OpenVhost, BeginClose, CloseSession, Lease, TakeHeld, Attach, Pick, PublishOnce,
+    AnnounceSettle>;
 
 /// What moves and destroys it is compiled once, not in each file that does so.
 class LaneCommand : public LaneCommandVariant {

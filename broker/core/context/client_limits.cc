@@ -4,12 +4,21 @@
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
 
+#include <algorithm>
+
 namespace lvt::broker {
 
 using amqp::AmqpError;
 using amqp::ReplyCode;
 
 namespace {
+
+std::uint64_t counted_channels(const SessionState& session) {
+    // Other sessions have no exempt channels, but can have thousands of ordinary ones.
+    if (!session.traits.has_will) return session.channels.size();
+    return static_cast<std::uint64_t>(std::ranges::count_if(
+        session.channels, [](const auto& one) { return !one.second->is_exempt; }));
+}
 
 /// Counts the open connections and channels of this node's clients.
 LimitCounts::OfUser count_on_node(Sessions& sessions) {
@@ -18,7 +27,7 @@ LimitCounts::OfUser count_on_node(Sessions& sessions) {
         for (const auto& session : lane) {
             if (!session || session->internal || !session->vhost || session->closing) continue;
             ++count.connections;
-            count.channels += session->channels.size();
+            count.channels += counted_channels(*session);
         }
     }
     return count;
@@ -44,7 +53,7 @@ LimitCounts ClientLimits::own_counts() {
             const auto user = counts.users.find(session->user);
             if (user != counts.users.end()) {
                 user->second.connections += is_open;
-                user->second.channels += session->channels.size();
+                user->second.channels += counted_channels(*session);
             }
             if (!is_open) continue;
             const auto vhost = counts.vhosts.find(session->vhost->name());

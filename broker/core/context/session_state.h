@@ -142,6 +142,8 @@ struct ChannelState {
     bool has_dropped_guarded = false;
     /// Sessions::keep_only_publishes has done the same.
     bool has_only_publishes = false;
+    /// See OpenChannel::is_exempt.
+    bool is_exempt = false;
     /// A publish whose queue has no leader waits in PublishRetries instead of `deferred`.
     bool leaves_publishes_to_retries = false;
     std::list<LaneCommand> deferred;
@@ -218,8 +220,10 @@ struct SessionState : Principal {
     bool closing = false;
     /// A session with a will has got SessionFailed, and may still publish its will.
     bool is_dismissed = false;
-    /// A limit has refused it a channel. It may open only the exempt ones that its will needs.
+    /// A limit has refused it a channel, so its commands are dropped until BeginClose. An ack, for
+    /// example, would remove the job whose result the refused channel has dropped.
     bool has_refused_channel = false;
+    bool takes_commands() const { return !closing && !has_refused_channel; }
     /// If set, a publish or an acknowledgement may be lost. The next close of a channel or of the
     /// connection is answered with 320 and this string literal.
     const char* close_denial = nullptr;

@@ -324,19 +324,6 @@ void Sessions::dismiss(SessionState& session, AmqpError error) {
         .push_back(SessionFailed{session.id, std::move(error), session.is_dismissed});
 }
 
-void Sessions::refuse_channel(SessionState& session, const AmqpError& error) {
-    dismiss(session, error);
-    if (session.closing) return;
-    // No command may run behind those of the refused channel. An ack, for example, would remove
-    // the job whose result was dropped.
-    session.has_refused_channel = true;
-    std::vector<ChannelId> open;
-    open.reserve(session.channels.size());
-    for (const auto& [id, channel] : session.channels) open.push_back(id);
-    for (const ChannelId id : open)
-        if (ChannelState* const channel = session.channel(id)) fail_channel(*channel, error);
-}
-
 void Sessions::force_close(SessionState& session, Bytes reason) {
     dismiss(session, {ReplyCode::connection_forced, std::move(reason), 0, 0, true});
 }

@@ -96,7 +96,7 @@ public:
     /// Returns the channel of a command, or null if it has ended or its connection is closing.
     ChannelState* addressed(LaneIndex lane, SessionId id, ChannelId channel) {
         SessionState* const session = find(lane, id);
-        return session && !session->closing ? session->channel(channel) : nullptr;
+        return session && session->takes_commands() ? session->channel(channel) : nullptr;
     }
     /// Returns the lane of forwarded sessions, which is the last one.
     LaneIndex forwarded_lane() const { return static_cast<LaneIndex>(sessions_.size() - 1); }
@@ -127,8 +127,8 @@ public:
     void fail(ChannelState& channel, amqp::AmqpError error);
     /// Closes the channel because its transaction may be incomplete.
     void fail_transaction(ChannelState& channel);
-    /// Dismisses the connection because it may not open a channel. Only its will can still run.
-    void refuse_channel(SessionState& session, const amqp::AmqpError& error);
+    /// Ends the connection with this error. A session that has a will can still publish it.
+    void dismiss(SessionState& session, amqp::AmqpError error);
     /// Dismisses the connection with 320 CONNECTION_FORCED and this reason.
     void force_close(SessionState& session, Bytes reason);
     /// Does the same, unless the client's own close waits with a ChangePipeline, which then runs to
@@ -214,8 +214,6 @@ private:
     /// Returns true if the first command is a publish of a closing client that lacks a leader. It
     /// then runs without that wait, which would delay the removals behind it and the close.
     bool pass_leader_wait(ChannelState& channel);
-    /// Ends the connection with this error. A session that has a will can still publish it.
-    void dismiss(SessionState& session, amqp::AmqpError error);
     /// Moves a will that waits in the channel to a new one, where its own permission decides.
     void keep_will(ChannelState& failed);
     template <class M>

@@ -93,12 +93,13 @@ void SessionMethods::perform(LaneIndex lane, OpenVhost& command) {
 
 void SessionMethods::perform(LaneIndex lane, OpenChannel& command) {
     SessionState* const session = sessions_.find(lane, command.session);
-    if (!session || session->closing) return;
-    if (session->has_refused_channel && !command.is_exempt) return;
+    if (!session || !session->takes_commands()) return;
     if (session->channel(command.channel)) sessions_.retire_channel(*session, command.channel);
     const Done limit = command.is_exempt ? Done() : client_limits_.check_channel(*session);
-    if (limit.has_error()) return sessions_.refuse_channel(*session, limit.error());
+    session->has_refused_channel = limit.has_error();
+    if (limit.has_error()) return sessions_.dismiss(*session, limit.error());
     ChannelState& opened = sessions_.add_channel(*session, command.channel);
+    opened.is_exempt = command.is_exempt;
     if (command.answer) sessions_.reply(opened, amqp::ChannelOpenOk{});
 }
 
@@ -125,6 +126,11 @@ void SessionMethods::perform(LaneIndex lane, CloseChannel& command) {
     // The channel stays registered until the commit, for the confirms that precede close-ok.
     core_.commits.request();
     core_.wait({ticket, key_of(*channel), Waiter::ChannelDone{}});
+}
+
+void SessionMethods::perform(LaneIndex lane, BeginClose& command) {
+    SessionState* const session = sessions_.find(lane, command.session);
+    if (session) session->has_refused_channel = false;
 }
 
 void SessionMethods::perform(LaneIndex lane, CloseSession& command) {

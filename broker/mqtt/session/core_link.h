@@ -58,8 +58,13 @@ public:
 
     /// Opens the channel for a check that the client has not asked for, so no limit may refuse it.
     void open_exempt(ChannelId channel) { open(channel, true); }
+    /// From now on, limits apply only to the lasting channels, which publish and consume.
+    void finish_handshake() { phase_ = Phase::running; }
     /// Exempts all further channels from limits, because a refusal would drop the will.
-    void prepare_close() { is_closing_ = true; }
+    void begin_close() {
+        phase_ = Phase::closing;
+        core_.submit(BeginClose{core_.id()});
+    }
 
     void on_reply(const Reply& reply);
     /// Requires a confirm of kConsumeChannel.
@@ -68,6 +73,7 @@ public:
     [[nodiscard]] Done on_failure(ChannelId channel);
 
 private:
+    enum class Phase : std::uint8_t { handshake, running, closing };
     struct Request {
         ChannelId channel;
         Done done;
@@ -75,10 +81,9 @@ private:
 
     void open(ChannelId channel, bool is_exempt = false) {
         if (core_.is_open(channel)) return;
-        // While kGroupChannel exists, it must not take the place of another one.
-        const bool has_group_channel = channel == kGroupChannel || core_.is_open(kGroupChannel) ||
-                                       core_.unanswered_closes(kGroupChannel) > 0;
-        core_.open_channel(channel, false, is_exempt || is_closing_ || has_group_channel);
+        const bool lasts = channel == kPublishChannel || channel == kConsumeChannel;
+        is_exempt |= phase_ == Phase::closing || (phase_ == Phase::running && !lasts);
+        core_.open_channel(channel, false, is_exempt);
         if (channel != kTopologyChannel) core_.perform(channel, amqp::ConfirmSelect{true});
     }
     Done take_request(ChannelId channel);
@@ -86,7 +91,7 @@ private:
     CoreClient& core_;
     std::vector<Request> requests_;
     std::uint32_t declared_messages_ = 0;
-    bool is_closing_ = false;
+    Phase phase_ = Phase::handshake;
     std::uint64_t last_seqno_ = 0;
     std::map<std::uint64_t, std::function<void(bool)>> stores_;
 };

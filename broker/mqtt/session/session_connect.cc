@@ -262,6 +262,7 @@ void Session::store_will() {
 void Session::accept() {
     const StoredSession& stored = handshake_->stored;
     state_ = State::running;
+    context_.link.finish_handshake();
     Bytes properties;
     if (handshake_->has_generated_id)
         append_property(properties, {PropertyId::assigned_client_id, 0, context_.client_id});

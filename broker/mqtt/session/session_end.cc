@@ -82,7 +82,7 @@ void Session::close_in_core() {
     state_ = State::ended;
     context_.deadline = context_.now.monotonic + context_.options.close_timeout;
     if (!context_.core.is_active()) return;
-    context_.link.prepare_close();
+    context_.link.begin_close();
     if (will_) {
         will_->limit_delay(queues_.expiry_s());
         will_->is_published =

@@ -168,14 +168,14 @@ class ChannelLimit(MqttCase):
     def test_an_unsubscribe_does_not_run_behind_a_refused_publish(self):
         sender = self.client("sender")
         # A SUBSCRIBE ahead of the publish leaves the channel open that the UNSUBSCRIBE needs.
-        for name, channels, ahead in (("closed", 1, {}), ("open", 2, {"other": 1})):
+        for name, ahead in (("closed", {}), ("open", {"other": 1})):
             with self.subTest(name):
                 self.add_user(name)
                 limit = f"/user-limits/{name}/max-channels"
                 options = {"login": (name, "pw"), "properties": LASTING}
                 device = self.client(name, **options)
                 device.subscribe({name: 1})
-                self.done(204, "PUT", limit, {"value": channels})
+                self.done(204, "PUT", limit, {"value": 1})
                 device.send((device.subscribe_bytes(ahead) if ahead else b"") +
                             device.publish_bytes(Message("results", "result", 1, False, 9)) +
                             wire.packet(wire.UNSUBSCRIBE, b"\0\7\0" + wire.text(name)))
@@ -186,6 +186,52 @@ class ChannelLimit(MqttCase):
                 self.publish(sender, name, "command")
                 device = self.client(name, clean=False, present=True, **options)
                 self.assertEqual(b"command", self.receive(device).payload)
+
+    def test_a_refusal_does_not_count_unsent_messages_as_delivered(self):
+        self.restart_with("mqtt.durable_queue_type=quorum")
+        self.done(201, "PUT", "/policies/%2F/once",
+                  {"pattern": "-shared$", "definition": {"delivery-limit": 0}})
+        narrow = {**LASTING, "receive-maximum": 1}
+        worker, sender = self.client("worker", properties=narrow), self.client("sender")
+        worker.subscribe({"own": 1, "$share/g/jobs": 1})
+        # The first message fills the worker's window, so the job cannot be sent.
+        self.publish(sender, "own", "first")
+        self.receive(worker, acknowledges=False)
+        self.publish(sender, "jobs", "job")
+        self.done(204, "PUT", self.LIMIT, {"value": 0})
+        worker.send(worker.publish_bytes(Message("results", "result", 1, False, 9)))
+        self.is_closed(worker, 0x83)
+        self.done(204, "DELETE", self.LIMIT)
+        worker = self.client("worker", **RESUMED)
+        self.assertEqual({b"first", b"job"}, {self.receive(worker).payload for _ in range(2)})
+
+    def test_a_client_at_the_limit_can_change_its_subscriptions(self):
+        device = self.client("device", properties=LASTING)
+        self.done(204, "PUT", self.LIMIT, {"value": 0})
+        unsubscribe(device, "unknown")
+        device.send(device.subscribe_bytes({"commands": 1}))
+        self.assertEqual(1, device.expect(wire.SUBACK).body[-1])
+
+    def test_a_change_of_subscriptions_does_not_take_the_place_of_a_publish(self):
+        device = self.client("device", properties=LASTING)
+        self.done(204, "PUT", self.LIMIT, {"value": 2})
+        device.send(wire.packet(wire.UNSUBSCRIBE, b"\0\1\0" + wire.text("unknown")) +
+                    device.publish_bytes(Message("results", "result", 1, False, 9)))
+        device.expect(wire.UNSUBACK)
+        device.expect(wire.PUBACK)
+
+    def test_the_search_for_a_missing_delivery_is_not_refused(self):
+        reader, sender = self.client("reader", properties=LASTING), self.client("sender")
+        reader.subscribe({"commands": 2})
+        sender.send(sender.publish_bytes(Message("commands", "x", 2, False, 9)))
+        packet_id = self.receive(reader).packet_id
+        reader.close()
+        queue = "mqtt-subscription-readerqos1"
+        self.eventually(lambda: self.queues()[queue]["messages_ready"] == 1)
+        self.done(204, "DELETE", f"/queues/%2F/{queue}/contents")
+        reader = self.client("reader", **RESUMED)
+        self.done(204, "PUT", self.LIMIT, {"value": 0})
+        self.assertEqual(packet_id, reader.expect(wire.PUBREL).packet_id)
 
     def test_a_group_ends(self):
         member = self.client("member", properties=LASTING)
