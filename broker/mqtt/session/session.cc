@@ -266,10 +266,12 @@ void Session::apply(const ChannelFailed& failed) {
 void Session::apply(const SessionFailed& failed) {
     if (state_ == State::logging_in) return refuse_vhost(*failed.error);
     context_.fail(*failed.error);
+    const bool is_forced = failed.error->code == amqp::ReplyCode::connection_forced;
+    // After any other error the core drops the session's commands, so no publish can finish.
+    if (!is_forced) inbox_.abandon();
     if (state_ <= State::running) report_failure();
     if (state_ != State::draining) return;
-    if (!failed.is_dismissal && failed.error->code != amqp::ReplyCode::connection_forced)
-        return close_in_core();
+    if (!failed.is_dismissal && !is_forced) return close_in_core();
     context_.deadline = context_.now.monotonic + kDismissalTimeout;
 }
 

@@ -205,6 +205,20 @@ class ChannelLimit(MqttCase):
         worker = self.client("worker", **RESUMED)
         self.assertEqual({b"first", b"job"}, {self.receive(worker).payload for _ in range(2)})
 
+    def test_a_refused_qos_2_publish_does_not_keep_the_consumers_running(self):
+        self.add_user("ann")
+        login = ("ann", "pw")
+        device = self.client("device", login=login, properties=LASTING)
+        sender = self.client("sender")
+        device.subscribe({"commands": 0})
+        self.done(204, "PUT", "/user-limits/ann/max-channels", {"value": 0})
+        device.send(device.publish_bytes(Message("results", "result", 2, False, 9)))
+        device.expect(wire.DISCONNECT)
+        self.done(204, "DELETE", "/user-limits/ann/max-channels")
+        self.publish(sender, "commands", "command")
+        device = self.client("device", login=login, **RESUMED)
+        self.assertEqual(b"command", self.receive(device).payload)
+
     def test_a_client_at_the_limit_can_change_its_subscriptions(self):
         device = self.client("device", properties=LASTING)
         self.done(204, "PUT", self.LIMIT, {"value": 0})
