@@ -35,6 +35,8 @@ struct Context : SocketContext {
     /// The table rejects this connection's writes once a connection with a later epoch has the
     /// session. It is 0 outside a cluster, where no older connection remains.
     std::uint64_t epoch = 0;
+    /// The session's record has this salt for its first PacketIdentities. It is 0 outside a cluster.
+    std::uint64_t first_salt = 0;
     /// A packet waits for the core, and the following input waits for that packet.
     bool is_busy = false;
     std::unique_ptr<Failure> failure;

@@ -33,7 +33,12 @@ KeptPublish::KeptPublish(const PublishPacket& from)
 }
 
 Inbox::Extras& Inbox::extras() {
-    if (!extras_) extras_ = std::make_unique<Extras>();
+    if (extras_) return *extras_;
+    extras_ = std::make_unique<Extras>();
+    if (context_.first_salt != 0) {
+        extras_->identities.emplace(context_.first_salt);
+        extras_->stores_identities = true;
+    }
     return *extras_;
 }
 
@@ -149,7 +154,6 @@ bool Inbox::prepare_identities(const PublishPacket& packet, ShortView key) {
         if (runs <= 8 * kIdentityRunsMax && has_unrecorded_publishes()) return true;
     }
     own.identities.emplace(context_.random.next());
-    own.stores_identities |= context_.host.is_clustered();
     if (!own.stores_identities) return true;
     context_.is_busy = true;
     const auto go_on = [this, kept = std::make_shared<KeptPublish>(packet), key = Bytes(key)] {

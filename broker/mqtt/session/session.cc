@@ -214,8 +214,9 @@ void Session::on_notice(Notice notice) {
             return;
         case Notice::evicted:
             if (!evicted_at_) evicted_at_ = context_.now.monotonic;
-            if (state_ != State::running || !queues_.stop_ending_groups()) return evict();
-            // The input behind the UNSUBSCRIBE is still handled, and may end with a DISCONNECT.
+            if (state_ != State::running || (!queues_.stop_ending_groups() && !holds_input()))
+                return evict();
+            // The input that has waited is still handled, and may end with a DISCONNECT.
             context_.deadline = context_.now.monotonic + kEvictionDelay;
             return;
         case Notice::will_stored:
@@ -241,6 +242,13 @@ void Session::on_notice(Notice notice) {
             if (state_ == State::running) queues_.on_group(notice == Notice::group_is_abandoned);
             return;
     }
+}
+
+bool Session::holds_input() const {
+    // A change of subscriptions, or input from before a pause, could reach the next connection's
+    // session.
+    return context_.is_busy && !queues_.is_changing() &&
+           !context_.host.has_paused(verified_at_, context_.now.monotonic);
 }
 
 void Session::evict() {

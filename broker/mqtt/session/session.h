@@ -101,6 +101,8 @@ private:
     void apply(const ConsumerCancelled& cancelled);
     void apply(const Throttle& throttle);
     void on_notice(Notice notice);
+    /// Returns true if the input waits for a step of the broker that an eviction may await.
+    bool holds_input() const;
     void evict();
     template <class Effect>
     void apply(const Effect& /*effect*/) {}

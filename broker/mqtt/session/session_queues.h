@@ -24,6 +24,7 @@ public:
 
     void subscribe(const SubscribePacket& packet);
     void unsubscribe(const UnsubscribePacket& packet);
+    bool is_changing() const { return change_ != nullptr; }
     /// Takes the answer to Host::check_group().
     void on_group(bool is_abandoned);
     /// Answers an UNSUBSCRIBE that only waits for the end of its groups, and returns false if there
@@ -90,7 +91,8 @@ private:
     void bind_change_in_batches();
 
     // session_queues_open.cc
-    void raise_epoch();
+    /// Chooses the epoch and the salt that the session's record has in a cluster.
+    void prepare_record();
     /// Deletes the queues in turn, and ignores missing permissions.
     void remove_queues(std::vector<Bytes> names, std::function<void()> done);
     void create();

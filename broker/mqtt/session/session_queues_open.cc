@@ -88,21 +88,24 @@ void SessionQueues::create() {
         const Bytes queue = session_queue_name(context_.client_id, 1);
         outbox_.consume(kQos1Slot, queue, [this](const amqp::AmqpError* refused) {
             if (stops_opening(refused)) return;
-            raise_epoch();
+            prepare_record();
             verify_epoch([this] { finish_opening(); });
         });
     });
 }
 
-/// The clock keeps the epoch rising when a clean start has erased the record.
-void SessionQueues::raise_epoch() {
+void SessionQueues::prepare_record() {
     if (!context_.host.is_clustered()) return;
+    const StoredSession& stored = opening_->stored;
+    // The clock keeps the epoch rising when a clean start has erased the record.
     const auto now_ms = static_cast<std::uint64_t>(context_.now.wall.count());
-    context_.epoch = std::max(opening_->stored.epoch + 1, now_ms);
+    context_.epoch = std::max(stored.epoch + 1, now_ms);
+    context_.first_salt = stored.first_salt != 0 ? stored.first_salt : context_.random.next() | 1;
 }
 
 void SessionQueues::verify_epoch(std::function<void()> done) {
-    context_.store(kSessionRecordKey, StoredSession::kMarker, std::move(done));
+    context_.store(
+        kSessionRecordKey, StoredSession::record_value(context_.first_salt), std::move(done));
 }
 
 void SessionQueues::find_missing_deliveries() {
@@ -135,8 +138,11 @@ void SessionQueues::resume() {
         const Bytes queue = session_queue_name(context_.client_id, 1);
         outbox_.consume(kQos1Slot, queue, [this](const amqp::AmqpError* refused) {
             if (stops_opening(refused)) return;
-            raise_epoch();
-            if (context_.epoch != 0) verify_epoch(nullptr);
+            prepare_record();
+            if (context_.epoch == 0) return restore_next();
+            // A new salt must be durable before a publish uses it.
+            if (opening_->stored.first_salt == 0) return verify_epoch([this] { restore_next(); });
+            verify_epoch(nullptr);
             restore_next();
         });
     });

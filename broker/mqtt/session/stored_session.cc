@@ -30,6 +30,12 @@ Bytes StoredSession::incoming_value(std::uint64_t content) {
     return out;
 }
 
+Bytes StoredSession::record_value(std::uint64_t first_salt) {
+    Bytes out(kMarker);
+    if (first_salt != 0) ByteWriter(out).u64(first_salt);
+    return out;
+}
+
 Bytes StoredSession::encode(std::span<const StoredDelivery> deliveries) {
     Bytes out(kMarker);
     ByteWriter writer(out);
@@ -59,6 +65,7 @@ void StoredSession::add(ByteView key, ByteView properties, ByteView value) {
     if (key == kSessionRecordKey) {
         exists = true;
         epoch = amqp::Properties(properties).timestamp().value_or(0);
+        first_salt = in.rest().empty() ? 0 : in.u64();
     } else if (key == kIdentitiesKey) {
         identities = PacketIdentities::decode(in.rest());
     } else if (key.starts_with("dots.")) {

@@ -52,6 +52,7 @@ struct StoredSession {
     static Bytes outgoing_key(PacketId id);
     static Bytes encode(ByteView filter, const SubscriptionOptions& options);
     static Bytes incoming_value(std::uint64_t content);
+    static Bytes record_value(std::uint64_t first_salt);
     static Bytes encode(std::span<const StoredDelivery> deliveries);
     static Bytes encode(std::span<const StoredRead> reads);
 
@@ -61,6 +62,8 @@ struct StoredSession {
     bool exists = false;
     /// The last connection had this epoch. It is 0 outside a cluster.
     std::uint64_t epoch = 0;
+    /// It is 0 if a single node or version 0.4.0 has written the record.
+    std::uint64_t first_salt = 0;
     std::vector<Bytes> spellings;
     std::optional<PacketIdentities> identities;
     std::vector<std::pair<Bytes, SubscriptionOptions>> subscriptions;

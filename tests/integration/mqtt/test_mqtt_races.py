@@ -18,9 +18,13 @@ class ClusterCase(KitCase):
         super().setUp()
         self.start("--like", "leveret", "--nodes", "3", "--set", "mqtt.login_timeout=60000")
 
-    def client(self, name, node=1, clean=False, **options):
+    def open(self, node):
         client = wire.Connection(urlsplit(self.kit["nodes"][node]["mqtt_url"]).port, level=5)
         self.addCleanup(client.close)
+        return client
+
+    def client(self, name, node=1, clean=False, **options):
+        client = self.open(node)
         properties = None if clean else LASTING
         self.assertEqual(0, client.connect(name, clean, properties=properties, **options)[1])
         return client
@@ -69,6 +73,39 @@ class Races(ClusterCase):
         client.send(duplicate + wire.acknowledgement(wire.PUBREL, accepted.packet_id))
         for kind in (wire.PUBREC, wire.PUBCOMP):
             self.assertLess(client.expect(kind).body[2:], b"\x80")
+
+    def check_takeovers_behind_a_first_qos_2_publish(self, released_ids):
+        watcher = self.client("watcher", 0)
+        watcher.subscribe({"t": 0})
+        for number in range(9):
+            name, will = f"c{number}", Message("t", "will")
+            old = self.client(name, number % 3, will=will)
+            old.send(b"".join(wire.acknowledgement(wire.PUBREL, one) for one in released_ids))
+            for _ in released_ids:
+                old.expect(wire.PUBCOMP)
+            new = self.open(number % 3)
+            old.send(wire.packet(wire.PINGREQ) + old.publish_bytes(Message("t", name, 2, False, 1))
+                     + wire.packet(wire.DISCONNECT))
+            old.expect(wire.PINGRESP)
+            new.connect(name)
+            self.assertEqual(name.encode(), watcher.message_of(watcher.read()).payload)
+
+    def test_a_takeover_does_not_drop_a_first_qos_2_publish(self):
+        self.check_takeovers_behind_a_first_qos_2_publish([])
+
+    def test_a_takeover_waits_for_a_publish_that_needs_new_identities(self):
+        self.check_takeovers_behind_a_first_qos_2_publish(range(2, 200, 2))
+
+    def test_a_packet_id_that_a_later_connection_has_released_carries_a_new_message(self):
+        watcher = self.client("watcher", 0)
+        watcher.subscribe({"t": 2})
+        for node in range(3):
+            client = self.client("c", node)
+            client.send(wire.acknowledgement(wire.PUBREL, 1))
+            client.expect(wire.PUBCOMP)
+            client.send(client.publish_bytes(Message("t", "same", 2, packet_id=1)))
+            client.expect(wire.PUBREC)
+            self.assertEqual(b"same", watcher.message_of(watcher.read()).payload)
 
 
 class LostMajority(ClusterCase):
