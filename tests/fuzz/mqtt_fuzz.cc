@@ -52,6 +52,7 @@ private:
         notify(Notice::will_stored);
     }
     void stop_waiting(Bytes /*key*/, ClientAddress /*client*/) override {}
+    void withdraw(Bytes /*key*/, ClientAddress /*client*/) override {}
     void cancel_will(Bytes /*key*/) override {}
     void check_will(ClientAddress /*client*/) override { notify(Notice::will_confirmed); }
     void check_group(Bytes /*key*/, ClientAddress /*client*/, Bytes /*filter*/) override {

@@ -16,6 +16,7 @@ enum class RegistryMessage : std::uint8_t {
     probe = 4,
     is_absent = 5,
     is_connected = 6,
+    withdrawal = 7,
 };
 
 Bytes registry_message(RegistryMessage kind, std::uint64_t number, ByteView key = {}) {
@@ -44,6 +45,17 @@ void ClientRegistry::stop_waiting(const Bytes& key, const ClientAddress& client)
     const auto entry = entries_.find(key);
     if (entry == entries_.end()) return;
     for (Claim& claim : entry->second.claims) claim.has_stopped_waiting |= claim.client == client;
+}
+
+void ClientRegistry::withdraw(
+    const Bytes& key, const ClientAddress& client,
+    const std::vector<cluster::NodeId>& peers) const {
+    const auto entry = entries_.find(key);
+    if (entry == entries_.end()) return;
+    const Claim& last = entry->second.claims.back();
+    if (last.client != client || last.is_evicted) return;
+    for (const cluster::NodeId peer : peers)
+        hooks_.relay(peer, registry_message(RegistryMessage::withdrawal, last.number, key));
 }
 
 void ClientRegistry::release(const Bytes& key, const ClientAddress& client) {
@@ -94,6 +106,8 @@ void ClientRegistry::on_relayed(const Relayed& relayed, cluster::NodeId self) {
                                                          : RegistryMessage::is_absent;
         return hooks_.relay(relayed.peer, registry_message(answer, number));
     }
+    if (kind == RegistryMessage::withdrawal && hooks_.on_peer_withdrawal)
+        return hooks_.on_peer_withdrawal(Bytes(in.rest()), relayed.peer);
     if (kind != RegistryMessage::claim && kind != RegistryMessage::later_claim) return;
     on_peer_claim(
         Bytes(in.rest()),
@@ -104,7 +118,7 @@ void ClientRegistry::on_relayed(const Relayed& relayed, cluster::NodeId self) {
 
 void ClientRegistry::on_peer_claim(
     const Bytes& key, const Debt& debt, bool is_later, bool is_lower) {
-    if (hooks_.on_peer_claim) hooks_.on_peer_claim(key);
+    if (hooks_.on_peer_claim) hooks_.on_peer_claim(key, debt.peer);
     Entry& entry = entries_[key];
     // Two claims have crossed if the peer made its own before it saw this node's. The node with the
     // higher ID wins, and the other one evicts its client.

@@ -22,8 +22,9 @@ public:
         std::function<void(const ClientAddress&)> admit;
         std::function<void(const ClientAddress&)> evict;
         std::function<void(cluster::NodeId, Bytes)> relay;
-        /// It gets the key of each claim that a peer makes. It may be null.
-        std::function<void(const Bytes&)> on_peer_claim = nullptr;
+        /// These get the key of each claim that a peer makes or withdraws. They may be null.
+        std::function<void(const Bytes&, cluster::NodeId)> on_peer_claim = nullptr;
+        std::function<void(const Bytes&, cluster::NodeId)> on_peer_withdrawal = nullptr;
     };
 
     explicit ClientRegistry(Hooks hooks) : hooks_(std::move(hooks)) {}
@@ -34,6 +35,10 @@ public:
     /// The client goes on without the missing answers. It then wins against a claim that one of those
     /// nodes has made meanwhile, because that node's client has probably given up and come here.
     void stop_waiting(const Bytes& key, const ClientAddress& client);
+    /// Tells the peers that the claim has led to no connection, unless a later claim has evicted it.
+    void withdraw(
+        const Bytes& key, const ClientAddress& client,
+        const std::vector<cluster::NodeId>& peers) const;
     void release(const Bytes& key, const ClientAddress& client);
     /// Asks the peers whether one of them has a connection with the key, and disturbs none. `done`
     /// may be called at once or never, and must not call the registry.

@@ -48,9 +48,20 @@ std::optional<Milliseconds> DueWills::next_deadline() const {
     return parts_.now.monotonic + kWaitingWillCheck;
 }
 
-void DueWills::postpone(const Bytes& key) {
+void DueWills::hold(const Bytes& key, cluster::NodeId peer) {
     const auto found = waiting_.find(key);
-    if (found != waiting_.end()) found->second.not_before = parts_.now.monotonic + kClaimGrace;
+    if (found == waiting_.end()) return;
+    found->second.held_until = parts_.now.monotonic + kClaimGrace;
+    found->second.holder = peer;
+}
+
+void DueWills::end_hold(const Bytes& key, cluster::NodeId peer) {
+    const auto found = waiting_.find(key);
+    if (found == waiting_.end()) return;
+    Waiting& waiting = found->second;
+    if (waiting.holder == peer) waiting.held_until = {};
+    // The probe may have taken that attempt for a connection.
+    if (std::exchange(waiting.has_moved, false)) waiting.has_asked_peers = false;
 }
 
 void DueWills::look_at(const Bytes& vhost, const Queue& queue) {
@@ -81,8 +92,8 @@ void DueWills::look_at(const Bytes& vhost, const Queue& queue) {
 bool DueWills::publish_if_due(const Bytes& key, Waiting& waiting) {
     const ClientName name = ClientName::of(key);
     if (!tables_.contains(name.vhost)) return false;
-    const bool is_due =
-        waiting.not_before <= parts_.now.monotonic && waiting.due_ms <= parts_.message_ms();
+    const bool is_due = std::max(waiting.not_before, waiting.held_until) <= parts_.now.monotonic &&
+                        waiting.due_ms <= parts_.message_ms();
     const Queue* const queue = is_due ? parts_.led_session_table(name.vhost) : nullptr;
     if (!queue) return true;
     const KeyTable::Entry* const entry = queue->table->find(StoredWill::key_of(name.id));
@@ -108,7 +119,7 @@ void DueWills::ask_peers(const Bytes& key, const StoredWill& will, Waiting& wait
         const auto found = waiting_.find(key);
         if (found == waiting_.end() || found->second.epoch != epoch) return;
         found->second.has_moved = is_connected;
-        // A claim may have postponed the will meanwhile.
+        // A new term of the table may have postponed the will meanwhile.
         if (found->second.not_before <= parts_.now.monotonic + kProbeTimeout)
             found->second.not_before = parts_.now.monotonic;
     });

@@ -21,8 +21,10 @@ public:
     void on_tick();
     /// Returns a monotonic time, or nothing if only a new record can cause work.
     std::optional<Milliseconds> next_deadline() const;
-    /// Holds the will back for a while, because its client is connecting at another node.
-    void postpone(const Bytes& key);
+    /// Holds the will back for a while, because its client is connecting at that node.
+    void hold(const Bytes& key, cluster::NodeId peer);
+    /// The attempt to connect at that node has failed.
+    void end_hold(const Bytes& key, cluster::NodeId peer);
 
 private:
     struct Table {
@@ -39,6 +41,9 @@ private:
         std::uint64_t due_ms = 0;
         /// This is a monotonic time.
         Milliseconds not_before{0};
+        /// The latest claim of a peer holds the will back until this monotonic time.
+        Milliseconds held_until{0};
+        cluster::NodeId holder = {};
         bool has_asked_peers = false;
         /// The client is connected at another node, whose write to the table has failed.
         bool has_moved = false;

@@ -27,7 +27,8 @@ NodeHost::NodeHost(
           [this](const ClientAddress& client) { notify(client, Notice::admitted); },
           [this](const ClientAddress& client) { notify(client, Notice::evicted); },
           [this](cluster::NodeId peer, Bytes bytes) { core_.relay(peer, std::move(bytes)); },
-          [this](const Bytes& key) { due_wills_.postpone(key); },
+          [this](const Bytes& key, cluster::NodeId peer) { due_wills_.hold(key, peer); },
+          [this](const Bytes& key, cluster::NodeId peer) { due_wills_.end_hold(key, peer); },
       }) {
     parts_.notify = [this](const ClientAddress& client, Notice notice) { notify(client, notice); };
     parts_.change = [this](ChangeDefinitions change, std::function<void(bool)> done) {
@@ -63,6 +64,14 @@ void NodeHost::claim(Bytes key, ClientAddress client, bool is_generated) {
 
 void NodeHost::stop_waiting(Bytes key, ClientAddress client) {
     run([this, key = std::move(key), client] { registry_.stop_waiting(key, client); });
+}
+
+void NodeHost::withdraw(Bytes key, ClientAddress client) {
+    run([this, key = std::move(key), client] {
+        // Below this level, no will is stored.
+        if (is_clustered_ && core_.topology().supports(FeatureLevel::v0_5))
+            registry_.withdraw(key, client, hooks_.peers());
+    });
 }
 
 void NodeHost::release(Bytes key, ClientAddress client, std::optional<StoredWill> waiting) {

@@ -36,6 +36,7 @@ public:
     void release(Bytes key, ClientAddress client, std::optional<StoredWill> waiting) override;
     void store_will(Bytes key, ClientAddress client, StoredWill will) override;
     void stop_waiting(Bytes key, ClientAddress client) override;
+    void withdraw(Bytes key, ClientAddress client) override;
     void cancel_will(Bytes key) override;
     void check_will(ClientAddress client) override;
     void check_group(Bytes key, ClientAddress client, Bytes filter) override;

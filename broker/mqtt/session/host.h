@@ -45,6 +45,8 @@ public:
     virtual void store_will(Bytes key, ClientAddress client, StoredWill will) = 0;
     /// The connection goes on although some nodes may not have answered its claim.
     virtual void stop_waiting(Bytes key, ClientAddress client) = 0;
+    /// The connection ends before it was accepted, so the will of an earlier one need not wait.
+    virtual void withdraw(Bytes key, ClientAddress client) = 0;
     /// Erases the will of an earlier connection, if there is one.
     virtual void cancel_will(Bytes key) = 0;
     /// The answer is `will_confirmed` or `will_in_doubt`.

@@ -103,6 +103,7 @@ void Session::on_closed_in_core(const SessionClosed& closed) {
         (ByteView(closed.denial) == SessionClosed::kWillDropped || context_.host.is_cut_off());
     if (will_ && will_->is_published && !has_failed) will_.reset();
     if (context_.claimed_key.empty()) return;
+    if (handshake_) context_.host.withdraw(context_.claimed_key, context_.address());
     context_.host.release(
         std::exchange(context_.claimed_key, {}),
         context_.address(),

@@ -1,5 +1,6 @@
 """MQTT in a cluster: sessions and retained messages through a failover, takeovers and wills."""
 
+import contextlib
 import signal
 import socket
 import subprocess
@@ -171,6 +172,23 @@ class ClusterMqtt(OperateCase):
             device.send(device.publish_bytes(Message("status/granted", "no", qos=1, packet_id=1)))
             device.expect(DISCONNECT)
         self.assertEqual(b"granted", watcher.message_of(watcher.read()).payload)
+
+    def test_refused_reconnections_do_not_hold_a_will_back(self):
+        will = Message("status/device", "offline", 1, True, properties={"will-delay": 2})
+        self.connect(self.nodes[0], "device", will=will, properties=LASTING)
+        leader = self.queue_leader(self.members, "amq.mqtt.sessions")
+        follower = self.others(self.members, leader)[0]
+        self.ctl(follower, "add_user", "limited", "secret")
+        self.ctl(follower, "set_permissions", "limited", ".*", ".*", ".*")
+        self.ctl(follower, "set_user_limits", "limited", '{"max-channels": 0}')
+
+        def is_published_after_an_attempt():
+            with contextlib.closing(Connection(self.ports[follower], level=5)) as attempt:
+                self.assertNotEqual(0, attempt.connect("device", login=("limited", "secret"))[1])
+            time.sleep(0.2)
+            return "amq.mqtt.retained\t1\n" in self.ctl(leader, "list_queues", "name", "messages")
+
+        await_true(is_published_after_an_attempt, leader.log)
 
     def test_a_publish_fails_only_if_the_full_queues_of_all_shards_and_nodes_reject_it(self):
         self.ctl(self.nodes[0], "set_policy", "limit", "^mqtt-subscription-",
