@@ -39,8 +39,9 @@ void DueWills::on_tick() {
         if (queue) look_at(vhost, *queue);
         is_behind_ |= !queue;
     }
+    WillSuccessors successors(own_);
     for (auto at = waiting_.begin(); at != waiting_.end();)
-        at = publish_if_due(at->first, at->second) ? std::next(at) : waiting_.erase(at);
+        at = publish_if_due(at->first, at->second, successors) ? std::next(at) : waiting_.erase(at);
 }
 
 std::optional<Milliseconds> DueWills::next_deadline() const {
@@ -89,7 +90,7 @@ void DueWills::look_at(const Bytes& vhost, const Queue& queue) {
     if (!entries.empty()) table.seen = entries.back().seq;
 }
 
-bool DueWills::publish_if_due(const Bytes& key, Waiting& waiting) {
+bool DueWills::publish_if_due(const Bytes& key, Waiting& waiting, WillSuccessors& successors) {
     const ClientName name = ClientName::of(key);
     if (!tables_.contains(name.vhost)) return false;
     const bool is_due = std::max(waiting.not_before, waiting.held_until) <= parts_.now.monotonic &&
@@ -106,7 +107,9 @@ bool DueWills::publish_if_due(const Bytes& key, Waiting& waiting) {
         return true;
     }
     waiting.is_published = true;
-    waiting.has_moved ? own_.update(name, waiting.epoch, {}) : publish(key, *will, waiting.epoch);
+    const bool is_back =
+        waiting.has_moved || successors.has_successor(*queue, *will, waiting.epoch, waiting.due_ms);
+    is_back ? own_.update(name, waiting.epoch, {}) : publish(key, *will, waiting.epoch);
     return true;
 }
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "broker/mqtt/node/client_registry.h"
-#include "broker/mqtt/node/own_wills.h"
+#include "broker/mqtt/node/will_successors.h"
 
 namespace lvt::broker::mqtt {
 
@@ -52,7 +52,7 @@ private:
 
     void look_at(const Bytes& vhost, const Queue& queue);
     /// Returns false if the record is gone, or has nothing more to wait for.
-    bool publish_if_due(const Bytes& key, Waiting& waiting);
+    bool publish_if_due(const Bytes& key, Waiting& waiting, WillSuccessors& successors);
     void ask_peers(const Bytes& key, const StoredWill& will, Waiting& waiting);
     void publish(const Bytes& key, const StoredWill& will, std::uint64_t epoch);
 

@@ -15,7 +15,14 @@ constexpr Milliseconds kStoreInterval{5'000};
 /// This is less than the time for which another node waits for the answer to its claim.
 constexpr Milliseconds kNewestTime{2'500};
 
+/// After a slower check, a retained will is left to the table's leader.
+constexpr Milliseconds kPromptCheckMax{1'000};
+
 std::uint64_t new_token(Random& random) { return random.next() >> 1 | 1; }
+
+std::uint64_t leader_changes(const QueueEntry* table) {
+    return table && table->shard ? table->shard->leader_changes : 0;
+}
 
 }  // namespace
 
@@ -43,6 +50,7 @@ void OwnWills::store(const ClientName& name, const ClientAddress& client, Stored
     last_epoch_ = std::max(last_epoch_ + 1, parts_.message_ms() << kWillEpochRandomBits | noise);
     Record& record = records_[key_of(client)] = {name, client, last_epoch_};
     record.newest_until = parts_.now.monotonic + kNewestTime;
+    record.is_retained = will.retain;
     write(record, unstored_[key_of(client)] = std::move(will));
 }
 
@@ -126,12 +134,17 @@ void OwnWills::check(const ClientAddress& client) {
     if (found == records_.end() || !parts_.topology().supports(FeatureLevel::v0_5))
         return parts_.notify(client, Notice::will_confirmed);
     const bool is_stored = !unstored_.contains(found->first);
-    const auto decide = [this, record = found->second, is_stored](
+    const Milliseconds late_at = parts_.now.monotonic + kPromptCheckMax;
+    const std::uint64_t changes = leader_changes(parts_.session_table(found->second.name.vhost));
+    const auto decide = [this, record = found->second, is_stored, late_at, changes](
                             std::optional<std::uint64_t> epoch) {
         const QueueEntry* const table = parts_.session_table(record.name.vhost);
         // Nobody else can publish the will if its table was deleted, or is down with its only node.
         if (!table || (is_stored && table->uid != record.table) || (!epoch && !table->replicated))
             return true;
+        // The client may be back under another ID by now, which only the table's leader can see.
+        const bool is_late = parts_.now.monotonic > late_at || leader_changes(table) != changes;
+        if (epoch == record.epoch && record.is_retained && is_late) return false;
         if (epoch == record.epoch) return record.process == token_of(parts_.topology().node());
         return !is_stored && epoch && *epoch < record.epoch;
     };

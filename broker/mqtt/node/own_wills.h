@@ -42,6 +42,7 @@ private:
         /// This table has confirmed the record.
         storage::QueueUid table = {};
         bool is_being_written = false;
+        bool is_retained = false;
         /// Until this time, the connection is the newest one, whatever the epoch in the table says.
         Milliseconds newest_until{0};
     };

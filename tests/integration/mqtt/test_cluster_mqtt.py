@@ -7,7 +7,7 @@ import subprocess
 import time
 
 import leveret_broker
-from cluster_nodes import Cluster, Node, OperateCase, PortHolder, await_true
+from cluster_nodes import Cluster, Node, OperateCase, PortHolder, await_true, suspended
 from leveret_broker import needs_own_broker
 from mqtt_case import LASTING
 from mqtt_devices import Fleet, read_retained
@@ -189,6 +189,27 @@ class ClusterMqtt(OperateCase):
             return "amq.mqtt.retained\t1\n" in self.ctl(leader, "list_queues", "name", "messages")
 
         await_true(is_published_after_an_attempt, leader.log)
+
+    def test_a_will_that_an_election_has_delayed_leaves_the_status_of_a_client_without_id(self):
+        def announce(node, topic):
+            device, _ = self.connect(node, "", will=Message(topic, "offline", 1, True))
+            device.send(device.publish_bytes(Message(topic, "online", 1, True, 1)))
+            device.expect(PUBACK)
+            return device
+
+        announce(self.nodes[0], "first")
+        self.queue_leader(self.members, "amq.mqtt.retained")
+        leader = self.queue_leader(self.members, "amq.mqtt.sessions")
+        node = self.others(self.members, leader)[0]
+        devices = [announce(node, f"status/{name}") for name in ("back", "away")]
+        with suspended(leader):
+            for device in devices:
+                device.close()
+            announce(node, "status/back")
+            await_true(lambda: read_retained(self.ports[node], "status/away", 1) ==
+                       {"status/away": "offline"}, node.log)
+            self.assertEqual({"status/back": "online"},
+                             read_retained(self.ports[node], "status/back", 1))
 
     def test_a_publish_fails_only_if_the_full_queues_of_all_shards_and_nodes_reject_it(self):
         self.ctl(self.nodes[0], "set_policy", "limit", "^mqtt-subscription-",

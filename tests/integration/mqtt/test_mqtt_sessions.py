@@ -49,6 +49,25 @@ class Wills(MqttCase):
         retained = self.get("/mqtt/retained/%2F")["messages"]
         self.assertEqual(["gone/away"], [one["topic"] for one in retained])
 
+    def test_a_late_will_is_dropped_if_its_client_is_back_under_another_id(self):
+        wills = {"back": Message("gone/back", "offline", 1, True),
+                 "away": Message("gone/away", "offline", 1, True),
+                 "one": Message("gone/shared", "one", 1, True),
+                 "event": Message("gone/event", "event", 1)}
+        self.disconnect(self.watcher())
+        for name, will in wills.items():
+            self.client(name, will=will)
+        self.broker.kill()
+        self.broker.start()
+        self.client("", will=wills["back"])
+        self.client("", will=wills["event"])
+        self.client("", will=wills["one"]._replace(payload="another"))
+        self.eventually(lambda: not any(self.will_of(name) for name in wills))
+        self.publish(self.client("last"), "gone/end", "end")
+        watcher = self.client("watcher", **RESUMED)
+        topics = iter(lambda: self.receive(watcher).topic, b"gone/end")
+        self.assertCountEqual([b"gone/away", b"gone/event", b"gone/shared"], topics)
+
     def test_the_device_of_the_manual(self):
         [program] = [one.text for one in blocks(of=ROOT / "docs/mqtt.md")
                      if one.language == "python"]
