@@ -25,6 +25,8 @@ inline constexpr std::size_t kSessionKeyMax = 230;
 /// The `timestamp` of a write is the epoch of its connection. A write is nacked if the owner's entry
 /// with this key has a later epoch.
 inline constexpr ByteView kSessionRecordKey = "session";
+/// A client cannot finish a publish of QoS 2 without this entry, so a short one always fits.
+inline constexpr ByteView kIdentitiesKey = "identities";
 /// The entries with this prefix are the subscriptions of their owner.
 inline constexpr ByteView kSubscriptionKeyPrefix = "sub.";
 /// The entries with this prefix have no owner, and a purge leaves them. A write is nacked if the

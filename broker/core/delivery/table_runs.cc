@@ -22,6 +22,10 @@ using TableEntry = KeyTable::Entry;
 constexpr std::uint64_t kTableSpanPerEntry = 8;
 constexpr std::uint64_t kTableSpanMin = 4096;
 constexpr std::uint64_t kTableSweepIntervalMs = 1000;
+/// An epoch and the salt of a session's record need this many bytes.
+constexpr std::uint64_t kFirstEpochBytes = 16;
+/// This suffices for a client that uses its packet IDs in order.
+constexpr std::size_t kShortIdentitiesBytes = 64;
 
 /// Returns the word at `at`, and moves `at` past its dot.
 ByteView next_word(ByteView text, std::size_t& at) {
@@ -269,13 +273,24 @@ void serve_reads(CoreContext& core, Queue& queue) {
     });
 }
 
+/// Returns true for the small additions without which a stored session cannot go on in a cluster.
+bool lets_session_go_on(const KeyTable& table, const Message& message, std::uint64_t growth) {
+    const ByteView key = message.routing_key();
+    if (key.substr(key.find('.') + 1) == kIdentitiesKey)
+        return message.body().size() <= kShortIdentitiesBytes;
+    const TableEntry* const old = table.find(key);
+    return old && old->epoch() == 0 && amqp::Properties(message.properties()).timestamp() &&
+           growth <= kFirstEpochBytes;
+}
+
 /// Retained messages and wills leave an eighth of the keys' budget to sessions, which cannot work
 /// without it.
 bool write_fits(const CoreContext& core, const Queue& queue, const Message& message) {
     const std::uint64_t growth = queue.table->growth_by(message);
     const std::uint64_t bytes = fixed_key_bytes(core) + growth;
     const bool is_of_session = is_session_table(queue) && !is_will(queue, message.routing_key());
-    return growth == 0 || core.pinned.led_keys_fit(bytes + (is_of_session ? 0 : bytes / 7));
+    return growth == 0 || core.pinned.led_keys_fit(bytes + (is_of_session ? 0 : bytes / 7)) ||
+           (is_of_session && lets_session_go_on(*queue.table, message, growth));
 }
 
 }  // namespace

@@ -160,7 +160,7 @@ bool Inbox::prepare_identities(const PublishPacket& packet, ShortView key) {
         context_.is_busy = false;
         accept(kept->packet, ShortView::asserted(key));
     };
-    context_.store(StoredSession::kIdentitiesKey, identities_value(), go_on);
+    context_.store(kIdentitiesKey, identities_value(), go_on);
     return false;
 }
 
@@ -170,7 +170,7 @@ Bytes Inbox::identities_value() {
 
 void Inbox::store_identities(bool is_confirmed) {
     if (extras().stores_identities)
-        submit(context_.entry(StoredSession::kIdentitiesKey, identities_value()), is_confirmed);
+        submit(context_.entry(kIdentitiesKey, identities_value()), is_confirmed);
 }
 
 void Inbox::release_identity(PacketId id) {

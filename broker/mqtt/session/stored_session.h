@@ -43,7 +43,6 @@ struct StoredSession {
     static constexpr ByteView kUnacknowledgedKey = "unacknowledged";
     /// This entry has the reads of retained messages that were incomplete at that time.
     static constexpr ByteView kReadsKey = "retained";
-    static constexpr ByteView kIdentitiesKey = "identities";
 
     static Bytes subscription_key(ByteView filter);
     /// This entry has a filter with dots as the client wrote it.

@@ -25,8 +25,10 @@ void retain(SimClient& client, const TableContents& entries) {
     }
 }
 
-void send_state(SimClient& client, ByteView owner, ByteView key, ByteView value) {
+void send_state(
+    SimClient& client, ByteView owner, ByteView key, ByteView value, std::uint64_t epoch = 0) {
     amqp::PropertiesBuilder properties;
+    if (epoch != 0) properties.set_timestamp(epoch);
     properties.set_text(amqp::property::kReplyTo, ShortView::asserted(owner));
     client.publish_with(1, kSessionTable, key, properties.build(), value);
 }
@@ -172,6 +174,29 @@ TEST(Tables, AFullTableNacksNewKeysButAcceptsUpdatesAndErasures) {
     client.expect<amqp::BasicNack>();
     retain(client, {{"a", large}, {"b", ""}, {"c", large}});
     EXPECT_EQ(read_entries(client).size(), 2u);
+}
+
+TEST(Tables, AFullTableLetsASessionWithoutEpochsGoOn) {
+    SimOptions options;
+    options.core.pinned_bytes_max = 256 * 1024;
+    SimBroker broker(options);
+    SimClient& client = table_client(broker);
+    client.declare_queue(1, "owner");
+    const auto fits = [&](ByteView key, std::size_t size, std::uint64_t epoch = 0) {
+        send_state(client, "owner", key, Bytes(size, 'x'), epoch);
+        return std::holds_alternative<amqp::BasicAck>(client.next("a confirm").method);
+    };
+    ASSERT_TRUE(fits(kSessionRecordKey, 1) && fits("sub.a", 1));
+    std::size_t filled = 0;
+    for (std::size_t step = std::size_t{128} * 1024; step > 0; step /= 2)
+        if (fits("filler", filled + step)) filled += step;
+    EXPECT_FALSE(fits("sub.a", 2));
+    EXPECT_TRUE(fits(kSessionRecordKey, 9, 1));
+    EXPECT_TRUE(fits("sub.a", 1, 1));
+    EXPECT_TRUE(fits(kIdentitiesKey, 27, 1));
+    EXPECT_FALSE(fits(kSessionRecordKey, 10, 2));
+    EXPECT_FALSE(fits("sub.b", 1, 2));
+    EXPECT_FALSE(fits(kIdentitiesKey, 1000, 2));
 }
 
 TEST(Tables, SessionStateIsSeparateForEachQueueAndEndsWithIt) {
