@@ -64,7 +64,7 @@ bool Will::publish(Context& context, Inbox& inbox) const {
 
 void Will::check_again(Context& context) const {
     // The will's own publish is checked, but it cannot ask a login backend from behind an alarm.
-    if (will_.delay_s == 0 && context.core.blocked_reason().empty()) return;
+    if (is_published && will_.delay_s == 0 && context.core.blocked_reason().empty()) return;
     Bytes key(ShortText::key_of(will_.topic, context.config)->view());
     context.link.perform(
         refused_publish(

@@ -21,8 +21,8 @@ public:
     /// Publishes the will, or puts it into the queue for its delay. No reply follows. Returns false,
     /// and does nothing, if the stored record must wait for the delay instead.
     [[nodiscard]] bool publish(Context& context, Inbox& inbox) const;
-    /// Asks again for the permission of a delayed or blocked will, whose record may stay. The
-    /// answer is the failure of kWillChannel, which is_refusal() interprets.
+    /// Asks again for the permission of a will whose record may stay, because the table's leader
+    /// checks none. The answer is the failure of kWillChannel, which is_refusal() interprets.
     void check_again(Context& context) const;
     static bool is_refusal(const LaneEffect& effect);
     /// A delay ends with the session at the latest.

@@ -211,6 +211,21 @@ class ClusterMqtt(OperateCase):
             self.assertEqual({"status/back": "online"},
                              read_retained(self.ports[node], "status/back", 1))
 
+    def test_a_will_that_is_left_to_the_leader_needs_its_permission(self):
+        self.connect(self.nodes[0], "first", properties=LASTING)
+        leader = self.queue_leader(self.members, "amq.mqtt.sessions")
+        node = self.others(self.members, leader)[0]
+        devices = [self.connect(node, name, will=Message(f"status/{name}", name, 1, True))[0]
+                   for name in ("denied", "granted")]
+        watcher, _ = self.connect(node, "watcher")
+        watcher.subscribe({"status/+": 0})
+        self.ctl(node, "set_topic_permissions", "guest", "amq.topic", "granted", ".*")
+        with suspended(leader), suspended(self.others(self.members, leader, node)[0]):
+            for device in devices:
+                device.close()
+            time.sleep(3)
+        self.assertEqual(b"granted", watcher.message_of(watcher.read()).payload)
+
     def test_a_publish_fails_only_if_the_full_queues_of_all_shards_and_nodes_reject_it(self):
         self.ctl(self.nodes[0], "set_policy", "limit", "^mqtt-subscription-",
                  '{"max-length": 1, "overflow": "reject-publish"}', "--apply-to", "queues")
