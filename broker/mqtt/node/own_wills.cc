@@ -15,14 +15,10 @@ constexpr Milliseconds kStoreInterval{5'000};
 /// This is less than the time for which another node waits for the answer to its claim.
 constexpr Milliseconds kNewestTime{2'500};
 
-/// After a slower check, a retained will is left to the table's leader.
-constexpr Milliseconds kPromptCheckMax{1'000};
+/// This is less than the time for which a new connection waits until its will is stored.
+constexpr std::uint64_t kPromptCheckMaxMs = 2'500;
 
 std::uint64_t new_token(Random& random) { return random.next() >> 1 | 1; }
-
-std::uint64_t leader_changes(const QueueEntry* table) {
-    return table && table->shard ? table->shard->leader_changes : 0;
-}
 
 }  // namespace
 
@@ -74,10 +70,24 @@ void OwnWills::write(Record& record, StoredWill will) {
         if (is_stored) unstored_.erase(found->first);
         if (!is_stored && parts_.now.monotonic < found->second.newest_until)
             return overtake(found->second);
-        parts_.notify(client, is_stored ? Notice::will_stored : Notice::will_not_stored);
+        answer_store(found->second, is_stored ? Notice::will_stored : Notice::will_not_stored);
     };
     parts_.tables.write(
         record.name.vhost, entry(record.name.id, record.epoch, will.encode(), false), on_written);
+}
+
+void OwnWills::answer_store(const Record& record, Notice notice) {
+    const QueueEntry* const table = parts_.session_table(record.name.vhost);
+    if (!record.is_retained || !table || !table->shard) return parts_.notify(record.client, notice);
+    const std::uint64_t leader = table->shard->leader_changes;
+    if (checks_ == 0 && reading_leaders_[record.name.vhost] == leader)
+        return parts_.notify(record.client, notice);
+    // The will of the client's earlier ID may await its check, and a new leader answers reads later
+    // than writes. This read keeps the client's new status behind that will.
+    read_epoch(record.name, [this, record, notice, leader](std::optional<std::uint64_t> epoch) {
+        if (epoch) reading_leaders_[record.name.vhost] = leader;
+        parts_.notify(record.client, notice);
+    });
 }
 
 void OwnWills::overtake(const Record& rejected) {
@@ -134,21 +144,22 @@ void OwnWills::check(const ClientAddress& client) {
     if (found == records_.end() || !parts_.topology().supports(FeatureLevel::v0_5))
         return parts_.notify(client, Notice::will_confirmed);
     const bool is_stored = !unstored_.contains(found->first);
-    const Milliseconds late_at = parts_.now.monotonic + kPromptCheckMax;
-    const std::uint64_t changes = leader_changes(parts_.session_table(found->second.name.vhost));
-    const auto decide = [this, record = found->second, is_stored, late_at, changes](
+    found->second.ended_ms = parts_.message_ms();
+    const auto decide = [this, record = found->second, is_stored](
                             std::optional<std::uint64_t> epoch) {
         const QueueEntry* const table = parts_.session_table(record.name.vhost);
         // Nobody else can publish the will if its table was deleted, or is down with its only node.
         if (!table || (is_stored && table->uid != record.table) || (!epoch && !table->replicated))
             return true;
         // The client may be back under another ID by now, which only the table's leader can see.
-        const bool is_late = parts_.now.monotonic > late_at || leader_changes(table) != changes;
+        const bool is_late = parts_.message_ms() > record.ended_ms + kPromptCheckMaxMs;
         if (epoch == record.epoch && record.is_retained && is_late) return false;
         if (epoch == record.epoch) return record.process == token_of(parts_.topology().node());
         return !is_stored && epoch && *epoch < record.epoch;
     };
+    ++checks_;
     read_epoch(found->second.name, [this, client, decide](std::optional<std::uint64_t> epoch) {
+        --checks_;
         parts_.notify(client, decide(epoch) ? Notice::will_confirmed : Notice::will_in_doubt);
     });
 }
@@ -158,7 +169,8 @@ void OwnWills::finish(const ClientAddress& client, std::optional<StoredWill> wai
     if (found.empty()) return;
     const Record& record = found.mapped();
     const bool is_stored = unstored_.erase(found.key()) == 0;
-    if (waiting) waiting->due_ms = parts_.message_ms() + std::uint64_t{waiting->delay_s} * 1000;
+    const std::uint64_t ended_ms = record.ended_ms != 0 ? record.ended_ms : parts_.message_ms();
+    if (waiting) waiting->due_ms = ended_ms + std::uint64_t{waiting->delay_s} * 1000;
     if (waiting && !is_stored)
         retry({record.name, record.epoch, waiting->encode(), true});
     else if (record.process != 0)
@@ -190,6 +202,7 @@ void OwnWills::retry(const Update& one) {
 void OwnWills::on_tick() {
     if (parts_.tables.is_stopping()) return retries_.clear();
     check_token();
+    std::erase_if(reading_leaders_, [this](auto& one) { return !parts_.session_table(one.first); });
     if (next_attempt_ <= parts_.now.monotonic) write_unstored();
     for (const Update& one : std::exchange(retries_, {})) retry(one);
 }

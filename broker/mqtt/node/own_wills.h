@@ -45,6 +45,8 @@ private:
         bool is_retained = false;
         /// Until this time, the connection is the newest one, whatever the epoch in the table says.
         Milliseconds newest_until{0};
+        /// The check began at this time of the message clock. It is 0 before that.
+        std::uint64_t ended_ms = 0;
     };
     struct Update {
         ClientName name;
@@ -61,6 +63,7 @@ private:
     /// `done` gets the epoch of the record, which is 0 if there is none. It gets nothing after a failure.
     void read_epoch(const ClientName& name, std::function<void(std::optional<std::uint64_t>)> done);
     void write(Record& record, StoredWill will);
+    void answer_store(const Record& record, Notice notice);
     /// Writes the record again with a higher epoch, if the table has rejected it for its epoch.
     void overtake(const Record& rejected);
     void write_unstored();
@@ -79,6 +82,10 @@ private:
     Milliseconds next_attempt_{0};
     std::vector<Update> retries_;
     std::uint64_t last_epoch_ = 0;
+    /// This many checks wait for the table.
+    std::size_t checks_ = 0;
+    /// The table of each virtual host has answered a read after this many changes of its leader.
+    std::map<Bytes, std::uint64_t> reading_leaders_;
 };
 
 }  // namespace lvt::broker::mqtt

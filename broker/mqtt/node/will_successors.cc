@@ -6,8 +6,8 @@
 namespace lvt::broker::mqtt {
 namespace {
 
-/// A client can be back this long before the cluster notices the end of its old connection.
-constexpr std::uint64_t kReturnLeadMs = 60'000;
+/// A client can be back this long before the cluster gives up its old node.
+constexpr std::uint64_t kReturnLeadMs = 20'000;
 
 Bytes status_digest(const StoredWill& will) { return digest_of(will.topic + '\0' + will.payload); }
 
@@ -21,7 +21,8 @@ bool WillSuccessors::has_successor(
     const auto newest = epochs.find(status_digest(will));
     if (newest == epochs.end() || newest->second <= epoch) return false;
     const std::uint64_t noticed_ms = due_ms - std::uint64_t{will.delay_s} * 1000;
-    return (newest->second >> kWillEpochRandomBits) + kReturnLeadMs > noticed_ms;
+    const std::uint64_t lead_ms = will.due_ms == 0 ? kReturnLeadMs : 0;
+    return (newest->second >> kWillEpochRandomBits) + lead_ms >= noticed_ms;
 }
 
 const WillSuccessors::Epochs& WillSuccessors::epochs_of(const Queue& table) {

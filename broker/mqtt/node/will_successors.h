@@ -11,8 +11,8 @@ class WillSuccessors {
 public:
     explicit WillSuccessors(const OwnWills& own) : own_(own) {}
 
-    /// Returns true if a client has connected with the same retained will at about the time of
-    /// this will's end or later, and is still there. `due_ms` is a time of the message clock.
+    /// Returns true if a client has connected with the same retained will since the end of this
+    /// will's connection, and is still there. `due_ms` is a time of the message clock.
     bool has_successor(
         const Queue& table, const StoredWill& will, std::uint64_t epoch, std::uint64_t due_ms);
 

@@ -217,6 +217,8 @@ class ClusterMqtt(OperateCase):
         node = self.others(self.members, leader)[0]
         devices = [self.connect(node, name, will=Message(f"status/{name}", name, 1, True))[0]
                    for name in ("denied", "granted")]
+        # A client with the same will is no successor if it has connected before the end.
+        self.connect(node, "sibling", will=Message("status/granted", "granted", 1, True))
         watcher, _ = self.connect(node, "watcher")
         watcher.subscribe({"status/+": 0})
         self.ctl(node, "set_topic_permissions", "guest", "amq.topic", "granted", ".*")
