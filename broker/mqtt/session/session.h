@@ -112,6 +112,8 @@ private:
     void log(LogLevel level, ByteView text) const;
 
     // session_end.cc
+    /// A connection that has replaced the stored will of an earlier one must publish its own.
+    void accept_before_end();
     void report_failure();
     void end(Milliseconds linger = {});
     bool awaits_answers() const;

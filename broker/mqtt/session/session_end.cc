@@ -21,7 +21,12 @@ void Session::cancel_consumer(ChannelId /*channel*/, const Bytes& /*tag*/) {
     finish_event();
 }
 
+void Session::accept_before_end() {
+    if (state_ == State::storing_will) accept();
+}
+
 void Session::report_failure() {
+    accept_before_end();
     const auto& [reason, text] = *context_.failure;
     const bool is_orderly =
         reason == Reason::session_taken_over || reason == Reason::server_shutting_down;
@@ -41,6 +46,7 @@ void Session::report_failure() {
 
 void Session::on_disconnect() {
     has_lost_socket_ = true;
+    accept_before_end();
     if (state_ < State::running) end();
     if (state_ == State::running && !evicted_at_)
         context_.deadline = context_.now.monotonic + kDrainTimeout;

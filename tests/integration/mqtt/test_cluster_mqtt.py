@@ -11,8 +11,8 @@ from cluster_nodes import Cluster, Node, OperateCase, PortHolder, await_true, su
 from leveret_broker import needs_own_broker
 from mqtt_case import LASTING
 from mqtt_devices import Fleet, read_retained
-from mqtt_wire import (CONNECT, DISCONNECT, PUBACK, PUBLISH, Connection, Message, acknowledgement,
-                       packet, text)
+from mqtt_wire import (CONNACK, CONNECT, DISCONNECT, PUBACK, PUBLISH, Connection, Message,
+                       acknowledgement, packet, text)
 
 SESSION_TAKEN_OVER = 0x8E
 
@@ -227,6 +227,22 @@ class ClusterMqtt(OperateCase):
                 device.close()
             time.sleep(3)
         self.assertEqual(b"granted", watcher.message_of(watcher.read()).payload)
+
+    def test_a_connection_that_ends_while_its_will_is_being_stored_publishes_it(self):
+        node, *others = self.nodes
+        self.connect(node, "first", will=Message("first", "x"), properties=LASTING)[0].close()
+        self.queue_leader(self.members, "amq.mqtt.sessions")
+        watcher, _ = self.connect(others[0], "watcher")
+        watcher.subscribe({"status": 0})
+        device = Connection(self.ports[node])
+        self.addCleanup(device.close)
+        with suspended(others[0]), suspended(others[1]):
+            device.send(packet(CONNECT, text("MQTT") + b"\4\6\0\0" + text("") + text("status") +
+                               text("offline")))
+            time.sleep(1)
+            self.ctl(node, "close_all_connections", "--global", "maintenance")
+            self.assertEqual(b"\0\0", device.expect(CONNACK).body)
+        self.assertEqual(b"offline", watcher.message_of(watcher.read()).payload)
 
     def test_a_publish_fails_only_if_the_full_queues_of_all_shards_and_nodes_reject_it(self):
         self.ctl(self.nodes[0], "set_policy", "limit", "^mqtt-subscription-",
