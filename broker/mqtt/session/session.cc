@@ -19,6 +19,8 @@ constexpr Milliseconds kSearchInterval{1'000};
 constexpr Milliseconds kDismissalTimeout{1'000};
 /// This suffices to handle the input that has waited, while the next connection still waits.
 constexpr Milliseconds kEvictionDelay = kClaimTimeout / 2;
+/// An evicted connection has no more input in its socket if nothing happens for this long.
+constexpr Milliseconds kEvictionSilence{200};
 
 }  // namespace
 
@@ -129,6 +131,10 @@ void Session::finish_event() {
         context_.output.clear();
         lingers_ = false;
     }
+    if (state_ == State::running && evicted_at_) {
+        const Milliseconds wait = context_.is_busy ? kEvictionDelay : kEvictionSilence;
+        context_.deadline = std::min(*evicted_at_ + kEvictionDelay, context_.now.monotonic + wait);
+    }
     if (state_ == State::draining && !awaits_answers()) close_in_core();
     if (state_ > State::running) Bytes().swap(input_);
     context_.bodies.set(input_.size() < kUnchargedInputBytes ? 0 : input_.size());
@@ -214,11 +220,10 @@ void Session::on_notice(Notice notice) {
             return;
         case Notice::evicted:
             if (!evicted_at_) evicted_at_ = context_.now.monotonic;
-            if (state_ != State::running || (!queues_.stop_ending_groups() && !holds_input()))
-                return evict();
             // The input that has waited is still handled, and may end with a DISCONNECT.
-            context_.deadline = context_.now.monotonic + kEvictionDelay;
-            return;
+            if (state_ == State::running && queues_.stop_ending_groups()) return;
+            if (!holds_input()) return evict();
+            return accept_before_end();
         case Notice::will_stored:
         case Notice::will_not_stored:
             if (will_) will_->is_stored = notice == Notice::will_stored;
@@ -245,9 +250,11 @@ void Session::on_notice(Notice notice) {
 }
 
 bool Session::holds_input() const {
+    const bool waits =
+        state_ == State::storing_will || (state_ == State::running && context_.is_busy);
     // A change of subscriptions, or input from before a pause, could reach the next connection's
     // session.
-    return context_.is_busy && !queues_.is_changing() &&
+    return waits && !queues_.is_changing() &&
            !context_.host.has_paused(verified_at_, context_.now.monotonic);
 }
 

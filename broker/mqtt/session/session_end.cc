@@ -48,8 +48,7 @@ void Session::on_disconnect() {
     has_lost_socket_ = true;
     accept_before_end();
     if (state_ < State::running) end();
-    if (state_ == State::running && !evicted_at_)
-        context_.deadline = context_.now.monotonic + kDrainTimeout;
+    if (state_ == State::running) context_.deadline = context_.now.monotonic + kDrainTimeout;
     finish_event();
     if (state_ == State::ended) context_.deadline.reset();
 }

@@ -1,5 +1,6 @@
 """MQTT packets that cross a commit of a cluster, or the loss of its majority."""
 
+import contextlib
 import time
 from urllib.parse import urlsplit
 
@@ -95,6 +96,22 @@ class Races(ClusterCase):
 
     def test_a_takeover_waits_for_a_publish_that_needs_new_identities(self):
         self.check_takeovers_behind_a_first_qos_2_publish(range(2, 200, 2))
+
+    def test_a_takeover_during_a_handshake_publishes_no_false_will(self):
+        watcher = self.client("watcher", 0)
+        watcher.subscribe({"t": 0})
+        for number in range(40):
+            name, old, new = f"c{number}", self.open(1), self.open(1)
+            fields = wire.text(name) + b"\0" + wire.text("t") + wire.text("will")
+            old.send(wire.packet(wire.CONNECT, wire.text("MQTT") + b"\5\6\0\0\0" + fields) +
+                     wire.packet(wire.DISCONNECT))
+            # Each round meets the handshake at a later step.
+            time.sleep(number * 0.00005)
+            with contextlib.suppress(ConnectionError):
+                new.connect(name)
+        last = self.client("last")
+        last.send(last.publish_bytes(Message("t", "end")))
+        self.assertEqual(b"end", watcher.message_of(watcher.read()).payload)
 
     def test_a_packet_id_that_a_later_connection_has_released_carries_a_new_message(self):
         watcher = self.client("watcher", 0)
