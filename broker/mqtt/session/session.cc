@@ -45,6 +45,9 @@ void Session::take_input(ByteView input) {
 bool Session::accepts_input() const {
     if (state_ >= State::claiming && state_ < State::running && handshake_->listens_for_end)
         return input_.size() < kLookAheadBytesMax;
+    // The will of an attempt that has failed must precede the client's next connection.
+    if (state_ == State::storing_will && context_.host.is_clustered())
+        return input_.size() < kUnchargedInputBytes && !has_waiting_disconnect_;
     if (!looks_ahead()) return takes_packets() && !is_throttled_ && !inbox_.is_full();
     // The end of the socket would discard the publishes before a DISCONNECT.
     return state_ == State::running && !has_waiting_disconnect_ &&
@@ -120,7 +123,7 @@ void Session::finish_event() {
         needs_rebinding_ = false;
         queues_.rebind();
     }
-    if (looks_ahead()) scan_for_disconnect();
+    if (looks_ahead() || state_ == State::storing_will) scan_for_disconnect();
     if (has_waiting_input_ && takes_packets()) {
         last_received_ = context_.now.monotonic;
         read_buffered();

@@ -211,6 +211,33 @@ class ClusterMqtt(OperateCase):
             self.assertEqual({"status/back": "online"},
                              read_retained(self.ports[node], "status/back", 1))
 
+    def test_the_wills_of_earlier_connections_precede_the_next_one_at_a_slow_table(self):
+        self.connect(self.nodes[0], "first", will=Message("first", "x"), properties=LASTING)
+        leader = self.queue_leader(self.members, "amq.mqtt.sessions")
+        node = self.others(self.members, leader)[0]
+        watcher, _ = self.connect(node, "watcher")
+        watcher.subscribe({"status": 0})
+
+        def attempt(will, then=None):
+            device = Connection(self.ports[node])
+            self.addCleanup(device.close)
+            device.send(packet(CONNECT, text("MQTT") + b"\4\6\0\0" + text("") + text("status") +
+                               text(will)))
+            if then:
+                device.send(device.publish_bytes(Message("status", then)))
+            time.sleep(0.2)
+            return device
+
+        established, _ = self.connect(node, "", will=Message("status", "lost"))
+        with suspended(leader):
+            established.close()
+            attempt("failed", then="trying").close()
+            time.sleep(0.2)
+            attempt("unused", then="online")
+        *earlier, last = [watcher.message_of(watcher.read()).payload for _ in range(4)]
+        self.assertCountEqual([b"lost", b"trying", b"failed"], earlier)
+        self.assertEqual(b"online", last)
+
     def test_a_will_that_is_left_to_the_leader_needs_its_permission(self):
         self.connect(self.nodes[0], "first", properties=LASTING)
         leader = self.queue_leader(self.members, "amq.mqtt.sessions")
