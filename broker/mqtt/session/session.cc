@@ -46,7 +46,7 @@ bool Session::accepts_input() const {
     if (state_ >= State::claiming && state_ < State::running && handshake_->listens_for_end)
         return input_.size() < kLookAheadBytesMax;
     // The will of an attempt that has failed must precede the client's next connection.
-    if (state_ == State::storing_will && context_.host.is_clustered())
+    if (state_ == State::storing_will && handshake_->is_slow && context_.host.is_clustered())
         return input_.size() < kUnchargedInputBytes && !has_waiting_disconnect_;
     if (!looks_ahead()) return takes_packets() && !is_throttled_ && !inbox_.is_full();
     // The end of the socket would discard the publishes before a DISCONNECT.

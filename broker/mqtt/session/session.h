@@ -44,6 +44,9 @@ private:
         Milliseconds checked_at{0};
         /// Input is read but not handled, so that the end of the socket is noticed.
         bool listens_for_end = false;
+        /// Until this time, a client that has only ended its output still gets its CONNACK.
+        Milliseconds slow_at{0};
+        bool is_slow = false;
         bool clean_start = false;
         bool has_generated_id = false;
         std::uint32_t requested_expiry_s = 0;

@@ -14,6 +14,8 @@ namespace {
 
 /// After this time, a connection goes on although its will may not be stored.
 constexpr Milliseconds kWillTimeout{3'000};
+/// A client may give up, and connect again, if its session takes longer than this to start.
+constexpr Milliseconds kSlowStart{200};
 /// A CONNECT that is read within this time after a pause may have waited during the pause.
 constexpr Milliseconds kBacklogTime{10'000};
 /// This suffices to read a socket to its end, if the client has closed it.
@@ -178,6 +180,7 @@ void Session::apply(const VhostOpened& /*opened*/) {
     log(LogLevel::info,
         fmt::format("user '{}' opens vhost '{}'", context_.core.user(), handshake_->vhost));
     renew_deadline();
+    handshake_->slow_at = context_.now.monotonic + kSlowStart;
     state_ = State::claiming;
     continue_claim();
 }
@@ -218,7 +221,10 @@ void Session::on_handshake_timer() {
             context_.host.stop_waiting(context_.claimed_key, context_.address());
         return;
     }
-    if (state_ == State::storing_will) return accept();
+    if (state_ == State::storing_will) {
+        if (std::exchange(handshake_->is_slow, true)) return accept();
+        return wait_at_most(kWillTimeout - kSlowStart);
+    }
     // A client that has sent nothing is a probe.
     if (context_.stats->recv_oct == 0) return end();
     if (state_ == State::connecting) {
@@ -254,7 +260,7 @@ void Session::store_will() {
         }
         state_ = State::storing_will;
         context_.host.store_will(context_.claimed_key, context_.address(), will_->record());
-        wait_at_most(kWillTimeout);
+        wait_at_most(std::max(handshake_->slow_at - context_.now.monotonic, Milliseconds(0)));
     };
     will_ ? will_->prepare(context_, queues_.expiry_s(), go_on) : go_on(false);
 }

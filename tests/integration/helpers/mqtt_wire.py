@@ -128,15 +128,19 @@ class Connection:
                 (value % 256 ** kind).to_bytes(kind, "big"))
         return varint(len(block)) + block if self.level == 5 else b""
 
-    def connect(self, client_id, clean=True, will=None, login=("guest", "guest"), properties=None):
-        """Returns Session Present and the return code."""
+    def connect_bytes(self, client_id, clean=True, will=None, login=("guest", "guest"),
+                      properties=None):
         flags, fields = 0xC0 | clean << 1, text(client_id)
         if will:
             flags |= 4 | will.qos << 3 | will.retain << 5
             fields += self.properties(will.properties) + text(will.topic) + text(will.payload)
-        self.send(packet(CONNECT, text("MQIsdp" if self.level == 3 else "MQTT") +
-                         bytes([self.level, flags, 0, 0]) + self.properties(properties) + fields +
-                         text(login[0]) + text(login[1])))
+        return packet(CONNECT, text("MQIsdp" if self.level == 3 else "MQTT") +
+                      bytes([self.level, flags, 0, 0]) + self.properties(properties) + fields +
+                      text(login[0]) + text(login[1]))
+
+    def connect(self, *arguments, **options):
+        """Takes the arguments of connect_bytes(). Returns Session Present and the return code."""
+        self.send(self.connect_bytes(*arguments, **options))
         answer = Reader(self.expect(CONNACK).body)
         present, code = answer.take(2)
         if self.level == 5:

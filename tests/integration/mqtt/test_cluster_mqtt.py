@@ -218,14 +218,12 @@ class ClusterMqtt(OperateCase):
         watcher, _ = self.connect(node, "watcher")
         watcher.subscribe({"status": 0})
 
-        def attempt(will, then=None):
-            device = Connection(self.ports[node])
+        def attempt(will, then):
+            device = Connection(self.ports[node], level=5)
             self.addCleanup(device.close)
-            device.send(packet(CONNECT, text("MQTT") + b"\4\6\0\0" + text("") + text("status") +
-                               text(will)))
-            if then:
-                device.send(device.publish_bytes(Message("status", then)))
-            time.sleep(0.2)
+            device.send(device.connect_bytes("", will=Message("status", will)) +
+                        device.publish_bytes(Message("status", then)))
+            time.sleep(0.3)
             return device
 
         established, _ = self.connect(node, "", will=Message("status", "lost"))
@@ -237,6 +235,32 @@ class ClusterMqtt(OperateCase):
         *earlier, last = [watcher.message_of(watcher.read()).payload for _ in range(4)]
         self.assertCountEqual([b"lost", b"trying", b"failed"], earlier)
         self.assertEqual(b"online", last)
+
+    def test_an_attempt_that_fails_at_a_slow_table_keeps_the_delay_of_its_will(self):
+        self.connect(self.nodes[0], "first", will=Message("first", "x"), properties=LASTING)
+        leader = self.queue_leader(self.members, "amq.mqtt.sessions")
+        node = self.others(self.members, leader)[0]
+        watcher, _ = self.connect(node, "watcher")
+        watcher.subscribe({"status": 0})
+        marker, _ = self.connect(node, "", will=Message("status", "marker"))
+        will = Message("status", "early", 1, True, properties={"will-delay": 600})
+        with contextlib.closing(Connection(self.ports[node], level=5)) as device, suspended(leader):
+            device.send(device.connect_bytes("", will=will, properties=LASTING))
+            device.socket.shutdown(socket.SHUT_WR)
+            time.sleep(0.5)
+        time.sleep(1)
+        marker.close()
+        self.assertEqual(b"marker", watcher.message_of(watcher.read()).payload)
+
+    def test_a_script_that_ends_its_output_at_once_gets_its_connack(self):
+        def gets_connack():
+            with contextlib.closing(Connection(self.ports[self.nodes[0]])) as script:
+                script.send(script.connect_bytes("script", will=Message("status", "offline")))
+                script.socket.shutdown(socket.SHUT_WR)
+                return script.socket.recv(1) == bytes([CONNACK << 4])
+
+        # A node gives such a client up if its start is slow.
+        await_true(gets_connack, self.nodes[0].log)
 
     def test_a_will_that_is_left_to_the_leader_needs_its_permission(self):
         self.connect(self.nodes[0], "first", properties=LASTING)
@@ -264,8 +288,7 @@ class ClusterMqtt(OperateCase):
         device = Connection(self.ports[node])
         self.addCleanup(device.close)
         with suspended(others[0]), suspended(others[1]):
-            device.send(packet(CONNECT, text("MQTT") + b"\4\6\0\0" + text("") + text("status") +
-                               text("offline")))
+            device.send(device.connect_bytes("", will=Message("status", "offline")))
             time.sleep(1)
             self.ctl(node, "close_all_connections", "--global", "maintenance")
             self.assertEqual(b"\0\0", device.expect(CONNACK).body)
