@@ -78,9 +78,7 @@ void OwnWills::write(Record& record, StoredWill will) {
 
 void OwnWills::answer_store(const Record& record, Notice notice) {
     const QueueEntry* const table = parts_.session_table(record.name.vhost);
-    // A connection that has ended must learn this before the result of its check.
-    if (record.ended_ms != 0 || !table || !table->shard)
-        return parts_.notify(record.client, notice);
+    if (!table || !table->shard) return parts_.notify(record.client, notice);
     const std::uint64_t leader = table->shard->leader_changes;
     if (checks_ == 0 && reading_leaders_[record.name.vhost] == leader)
         return parts_.notify(record.client, notice);

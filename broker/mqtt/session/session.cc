@@ -229,7 +229,9 @@ void Session::on_notice(Notice notice) {
             return accept_before_end();
         case Notice::will_stored:
         case Notice::will_not_stored:
-            if (will_) will_->is_stored = notice == Notice::will_stored;
+            if (!will_) return;
+            will_->is_being_stored = false;
+            will_->is_stored = notice == Notice::will_stored;
             if (state_ == State::storing_will) accept();
             return;
         case Notice::will_confirmed:

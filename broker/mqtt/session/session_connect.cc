@@ -259,6 +259,7 @@ void Session::store_will() {
             return accept();
         }
         state_ = State::storing_will;
+        will_->is_being_stored = true;
         context_.host.store_will(context_.claimed_key, context_.address(), will_->record());
         wait_at_most(std::max(handshake_->slow_at - context_.now.monotonic, Milliseconds(0)));
     };

@@ -77,10 +77,9 @@ void Session::end(Milliseconds linger) {
 }
 
 bool Session::awaits_answers() const {
+    if (will_check_ == WillCheck::awaited || (will_ && will_->awaits_record())) return true;
     // The close discards the publishes that an alarm has blocked.
-    return will_check_ == WillCheck::awaited ||
-           (inbox_.has_unrecorded_publishes() &&
-            (!will_ || context_.core.blocked_reason().empty()));
+    return inbox_.has_unrecorded_publishes() && (!will_ || context_.core.blocked_reason().empty());
 }
 
 void Session::close_in_core() {

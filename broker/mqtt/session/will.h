@@ -27,7 +27,10 @@ public:
     static bool is_refusal(const LaneEffect& effect);
     /// A delay ends with the session at the latest.
     void limit_delay(std::uint32_t session_expiry_s);
+    /// A delay may need the record, so the will waits to learn whether it has one.
+    bool awaits_record() const { return is_being_stored && will_.delay_s > 0; }
 
+    bool is_being_stored = false;
     bool is_stored = false;
     bool is_published = false;
 
