@@ -73,10 +73,11 @@ private:
                !context_.failure && !looks_ahead();
     }
     /// While an alarm blocks a client with a will, its input is read but not handled. The session
-    /// would otherwise not notice that the client is gone.
+    /// would otherwise not notice that the client is gone. The end discards the blocked publishes,
+    /// so it must wait if one of them may be the result of an acknowledged job.
     bool looks_ahead() const {
         return is_throttled_ && will_ && !context_.core.blocked_reason().empty() &&
-               !has_lost_socket_;
+               !has_lost_socket_ && !inbox_.has_unconfirmed_results();
     }
     void scan_for_disconnect();
     /// A delivery must not precede the SUBACK or the options of its subscription.

@@ -45,6 +45,8 @@ void Session::report_failure() {
 }
 
 void Session::on_disconnect() {
+    // The acknowledgements behind a blocked publish must be discarded with it.
+    if (looks_ahead() && !has_waiting_disconnect_) input_.clear();
     has_lost_socket_ = true;
     accept_before_end();
     if (state_ < State::running) end();

@@ -134,6 +134,42 @@ class Wills(MqttCase):
         writer.close()
         self.assertEqual(b"will", self.receive(watcher).payload)
 
+    def set_alarm(self, is_on):
+        subprocess.run([LEVERET, "ctl", "--data-dir", self.broker.data_dir, "-q",
+                        "set_disk_free_limit", "1000000GB" if is_on else "1MB"], check=True)
+        self.eventually(lambda: self.get("/nodes")[0]["disk_free_alarm"] == is_on)
+
+    def work_during_an_alarm(self):
+        """Returns a worker that has a job, its result, and its acknowledgement."""
+        worker = self.client("w", will=Message("gone/w", "will", 1), properties=LASTING)
+        worker.subscribe({"jobs": 1})
+        self.publish(self.client("boss"), "jobs", "job")
+        job = self.receive(worker, acknowledges=False)
+        self.set_alarm(True)
+        return (worker, worker.publish_bytes(Message("gone/result", "result", 1, False, 1)),
+                wire.acknowledgement(wire.PUBACK, job.packet_id))
+
+    def test_a_job_returns_if_a_will_discards_its_blocked_result(self):
+        watcher = self.watcher()
+        worker, result, acknowledgement = self.work_during_an_alarm()
+        worker.send(result)
+        self.broker.await_log("is blocked")
+        self.eventually(lambda: any(one["state"] == "blocked" for one in self.get("/connections")))
+        time.sleep(0.2)
+        worker.send(acknowledgement)
+        worker.close()
+        self.assertEqual(b"will", self.receive(watcher).payload)
+        self.assertEqual(b"job", self.receive(self.client("w", **RESUMED)).payload)
+
+    def test_a_will_waits_behind_the_blocked_result_of_an_acknowledged_job(self):
+        watcher = self.watcher()
+        worker, result, acknowledgement = self.work_during_an_alarm()
+        worker.send(result + acknowledgement)
+        self.broker.await_log("is blocked")
+        worker.close()
+        self.set_alarm(False)
+        self.assertEqual([b"result", b"will"], [self.receive(watcher).payload for _ in range(2)])
+
 
 @needs_own_broker
 class ChannelLimit(MqttCase):
