@@ -27,6 +27,10 @@ inline constexpr std::size_t kSessionKeyMax = 230;
 inline constexpr ByteView kSessionRecordKey = "session";
 /// A client cannot finish a publish of QoS 2 without this entry, so a short one always fits.
 inline constexpr ByteView kIdentitiesKey = "identities";
+/// The entries with these prefixes last only while a packet of QoS 2 is open, so they may exceed
+/// the memory for keys by an eighth of the budget.
+inline constexpr ByteView kIncomingKeyPrefix = "in.";
+inline constexpr ByteView kOutgoingKeyPrefix = "out.";
 /// The entries with this prefix are the subscriptions of their owner.
 inline constexpr ByteView kSubscriptionKeyPrefix = "sub.";
 /// The entries with this prefix have no owner, and a purge leaves them. A write is nacked if the

@@ -273,11 +273,17 @@ void serve_reads(CoreContext& core, Queue& queue) {
     });
 }
 
-/// Returns true for the small additions without which a stored session cannot go on in a cluster.
-bool lets_session_go_on(const KeyTable& table, const Message& message, std::uint64_t growth) {
+/// Returns true for the small additions without which a stored session cannot go on. The lasting
+/// ones can exceed the budget, and must not leave the open packets without room.
+bool lets_session_go_on(
+    const CoreContext& core, const KeyTable& table, const Message& message, std::uint64_t growth) {
     const ByteView key = message.routing_key();
-    if (key.substr(key.find('.') + 1) == kIdentitiesKey)
-        return message.body().size() <= kShortIdentitiesBytes;
+    const ByteView name = key.substr(key.find('.') + 1);
+    if (name == kIdentitiesKey) return message.body().size() <= kShortIdentitiesBytes;
+    if (name.starts_with(kIncomingKeyPrefix) || name.starts_with(kOutgoingKeyPrefix)) {
+        const std::uint64_t bytes = fixed_key_bytes(core) + growth;
+        return core.pinned.led_keys_fit(bytes - std::min(bytes, core.pinned.key_bytes_max() / 4));
+    }
     const TableEntry* const old = table.find(key);
     return old && old->epoch() == 0 && amqp::Properties(message.properties()).timestamp() &&
            growth <= kFirstEpochBytes;
@@ -290,7 +296,7 @@ bool write_fits(const CoreContext& core, const Queue& queue, const Message& mess
     const std::uint64_t bytes = fixed_key_bytes(core) + growth;
     const bool is_of_session = is_session_table(queue) && !is_will(queue, message.routing_key());
     return growth == 0 || core.pinned.led_keys_fit(bytes + (is_of_session ? 0 : bytes / 7)) ||
-           (is_of_session && lets_session_go_on(*queue.table, message, growth));
+           (is_of_session && lets_session_go_on(core, *queue.table, message, growth));
 }
 
 }  // namespace

@@ -13,8 +13,12 @@ Bytes StoredSession::subscription_key(ByteView filter) {
     return Bytes(kSubscriptionKeyPrefix) + digest_of(filter);
 }
 Bytes StoredSession::spelling_key(ByteView filter) { return "dots." + digest_of(filter); }
-Bytes StoredSession::incoming_key(PacketId id) { return "in." + std::to_string(id); }
-Bytes StoredSession::outgoing_key(PacketId id) { return "out." + std::to_string(id); }
+Bytes StoredSession::incoming_key(PacketId id) {
+    return Bytes(kIncomingKeyPrefix) + std::to_string(id);
+}
+Bytes StoredSession::outgoing_key(PacketId id) {
+    return Bytes(kOutgoingKeyPrefix) + std::to_string(id);
+}
 
 Bytes StoredSession::encode(ByteView filter, const SubscriptionOptions& options) {
     Bytes out(kMarker);
@@ -85,10 +89,10 @@ void StoredSession::add(ByteView key, ByteView properties, ByteView value) {
             one.is_resumed = true;
             if (in.ok()) reads.push_back(std::move(one));
         }
-    } else if (key.starts_with("in.")) {
+    } else if (key.starts_with(kIncomingKeyPrefix)) {
         if (const auto id = parse_number<PacketId>(key.substr(3)))
             incoming.push_back({*id, in.rest().empty() ? 0 : in.u64()});
-    } else if (key.starts_with("out.") || key == kUnacknowledgedKey) {
+    } else if (key.starts_with(kOutgoingKeyPrefix) || key == kUnacknowledgedKey) {
         while (in.ok() && !in.rest().empty()) {
             const PacketId id = in.u16();
             const std::uint8_t bits = in.u8();

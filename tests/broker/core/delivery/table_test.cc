@@ -197,6 +197,9 @@ TEST(Tables, AFullTableLetsASessionWithoutEpochsGoOn) {
     EXPECT_FALSE(fits(kSessionRecordKey, 10, 2));
     EXPECT_FALSE(fits("sub.b", 1, 2));
     EXPECT_FALSE(fits(kIdentitiesKey, 1000, 2));
+    EXPECT_TRUE(fits("in.1", 9, 2));
+    EXPECT_TRUE(fits("out.1", 13, 2));
+    EXPECT_FALSE(fits("in.2", options.core.pinned_bytes_max / 8, 2));
 }
 
 TEST(Tables, SessionStateIsSeparateForEachQueueAndEndsWithIt) {
