@@ -54,11 +54,6 @@ public:
     bool is_full() const { return awaited_.size() > UINT16_MAX; }
     /// Returns true if the stored IDs of QoS 2 depend on a confirm that has not come yet.
     bool has_unrecorded_publishes() const;
-    /// The client has acknowledged a delivery, and any publish before that may be its result.
-    void mark_results() { last_result_ = last_seqno_; }
-    bool has_unconfirmed_results() const {
-        return !awaited_.empty() && awaited_[0].seqno <= last_result_;
-    }
 
 private:
     enum class Step : std::uint8_t {
@@ -128,7 +123,6 @@ private:
     Reason outcome_ = Reason::success;
     std::uint64_t last_seqno_ = 0;
     std::uint64_t last_returned_ = 0;
-    std::uint64_t last_result_ = 0;
     Ring<Awaited> awaited_;
     std::unique_ptr<Extras> extras_;
 };

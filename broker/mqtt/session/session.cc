@@ -146,9 +146,7 @@ void Session::finish_event() {
 void Session::handle(Failure& failure) { context_.fail(failure.reason, std::move(failure.text)); }
 
 void Session::handle(const AckPacket& packet) {
-    if (packet.type == PacketType::pubrel) return inbox_.on_release(packet.id);
-    inbox_.mark_results();
-    outbox_.on_ack(packet);
+    packet.type == PacketType::pubrel ? inbox_.on_release(packet.id) : outbox_.on_ack(packet);
 }
 
 void Session::handle(SubscribePacket& packet) {

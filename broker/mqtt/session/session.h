@@ -72,12 +72,15 @@ private:
         return (state_ == State::running || state_ == State::connecting) && !context_.is_busy &&
                !context_.failure && !looks_ahead();
     }
-    /// While an alarm blocks a client with a will, its input is read but not handled. The session
-    /// would otherwise not notice that the client is gone. The end discards the blocked publishes,
-    /// so it must wait if one of them may be the result of an acknowledged job.
+    /// A will that does not wait for the end of an alarm discards the blocked publishes. They must
+    /// stay if they may be the results of jobs, which will not be delivered again.
+    bool will_overtakes_alarm() const {
+        return will_ && !context_.core.blocked_reason().empty() && !outbox_.has_sent_jobs();
+    }
+    /// Returns true if the input of a blocked client is read but not handled. The session would
+    /// otherwise not notice that the client is gone.
     bool looks_ahead() const {
-        return is_throttled_ && will_ && !context_.core.blocked_reason().empty() &&
-               !has_lost_socket_ && !inbox_.has_unconfirmed_results();
+        return is_throttled_ && will_overtakes_alarm() && !has_lost_socket_;
     }
     void scan_for_disconnect();
     /// A delivery must not precede the SUBACK or the options of its subscription.

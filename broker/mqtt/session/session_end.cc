@@ -45,8 +45,6 @@ void Session::report_failure() {
 }
 
 void Session::on_disconnect() {
-    // The acknowledgements behind a blocked publish must be discarded with it.
-    if (looks_ahead() && !has_waiting_disconnect_) input_.clear();
     has_lost_socket_ = true;
     accept_before_end();
     if (state_ < State::running) end();
@@ -80,8 +78,7 @@ void Session::end(Milliseconds linger) {
 
 bool Session::awaits_answers() const {
     if (will_check_ == WillCheck::awaited || (will_ && will_->awaits_record())) return true;
-    // The close discards the publishes that an alarm has blocked.
-    return inbox_.has_unrecorded_publishes() && (!will_ || context_.core.blocked_reason().empty());
+    return inbox_.has_unrecorded_publishes() && !will_overtakes_alarm();
 }
 
 void Session::close_in_core() {

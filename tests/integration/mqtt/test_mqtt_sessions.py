@@ -2,6 +2,7 @@
 
 import subprocess
 import sys
+import threading
 import time
 from urllib.parse import quote
 
@@ -139,36 +140,43 @@ class Wills(MqttCase):
                         "set_disk_free_limit", "1000000GB" if is_on else "1MB"], check=True)
         self.eventually(lambda: self.get("/nodes")[0]["disk_free_alarm"] == is_on)
 
-    def work_during_an_alarm(self):
+    def work_during_an_alarm(self, qos):
         """Returns a worker that has a job, its result, and its acknowledgement."""
         worker = self.client("w", will=Message("gone/w", "will", 1), properties=LASTING)
         worker.subscribe({"jobs": 1})
         self.publish(self.client("boss"), "jobs", "job")
         job = self.receive(worker, acknowledges=False)
         self.set_alarm(True)
-        return (worker, worker.publish_bytes(Message("gone/result", "result", 1, False, 1)),
+        result = Message("gone/result", "result", qos, False, 1 if qos else 0)
+        return (worker, worker.publish_bytes(result),
                 wire.acknowledgement(wire.PUBACK, job.packet_id))
 
-    def test_a_job_returns_if_a_will_discards_its_blocked_result(self):
-        watcher = self.watcher()
-        worker, result, acknowledgement = self.work_during_an_alarm()
-        worker.send(result)
-        self.broker.await_log("is blocked")
+    def await_block(self):
         self.eventually(lambda: any(one["state"] == "blocked" for one in self.get("/connections")))
-        time.sleep(0.2)
-        worker.send(acknowledgement)
-        worker.close()
-        self.assertEqual(b"will", self.receive(watcher).payload)
-        self.assertEqual(b"job", self.receive(self.client("w", **RESUMED)).payload)
 
-    def test_a_will_waits_behind_the_blocked_result_of_an_acknowledged_job(self):
-        watcher = self.watcher()
-        worker, result, acknowledgement = self.work_during_an_alarm()
-        worker.send(result + acknowledgement)
-        self.broker.await_log("is blocked")
-        worker.close()
-        self.set_alarm(False)
+    def expect_result_and_will(self, watcher):
         self.assertEqual([b"result", b"will"], [self.receive(watcher).payload for _ in range(2)])
+
+    def test_a_will_waits_behind_the_blocked_result_of_a_job_that_was_acknowledged_first(self):
+        watcher = self.watcher()
+        worker, result, acknowledgement = self.work_during_an_alarm(0)
+        worker.send(acknowledgement + result)
+        self.await_block()
+        worker.close()
+        time.sleep(0.2)
+        self.set_alarm(False)
+        self.expect_result_and_will(watcher)
+
+    def test_a_takeover_waits_for_the_blocked_result_of_an_acknowledged_job(self):
+        watcher = self.watcher()
+        worker, result, acknowledgement = self.work_during_an_alarm(2)
+        worker.send(result + acknowledgement)
+        self.await_block()
+        alarm_end = threading.Timer(0.5, self.set_alarm, [False])
+        alarm_end.start()
+        self.addCleanup(alarm_end.join)
+        self.client("w", **RESUMED)
+        self.expect_result_and_will(watcher)
 
 
 @needs_own_broker
