@@ -13,6 +13,10 @@ void BodyShare::remove(std::uint64_t bytes) {
     if (budget_) budget_->remove(*this, bytes);
 }
 
+bool BodyShare::has_spare_room() const {
+    return !budget_ || budget_->bytes() < budget_->limit_bytes_ / 8;
+}
+
 bool BodyShare::asks_to_read() { return !budget_ || budget_->asks_to_read(*this); }
 
 void BodyBudget::add(BodyShare& share, std::uint64_t bytes) {

@@ -32,6 +32,9 @@ public:
     }
     /// False where its socket must wait. on_room tells when to ask again.
     bool may_read() { return bytes_ == 0 || asks_to_read(); }
+    /// Returns true while all connections together use less than an eighth of the budget. Input
+    /// that is read ahead must stay within this, because it could otherwise keep an alarm on.
+    bool has_spare_room() const;
     /// It had its turn and did not use it.
     bool expelled() const { return expelled_.load(std::memory_order_relaxed); }
 

@@ -56,7 +56,6 @@ void Outbox::restore(const StoredSession& stored) {
     for (const StoredDelivery& one : deliveries) {
         has_stored_unacknowledged_ |= one.qos == 1;
         if (!one.is_released) continue;
-        has_sent_jobs_ = true;
         flights_.add({{}, 0, 0, one.id, 2, Flight::Phase::released});
         context_.answer(encode_ack(context_.version, PacketType::pubrel, one.id));
     }
@@ -180,7 +179,6 @@ bool Outbox::handle(const Deliver& delivery) {
         }
         // A resumed session reads a retained message again, so it need not be kept.
         if (is_retained) flight.message.reset();
-        has_sent_jobs_ |= !is_retained;
         flights_.add(std::move(flight));
     }
     if (is_retained) retained_.on_sent(*message, head.id);

@@ -33,8 +33,6 @@ public:
     void on_delivery(Deliver&& delivery);
     bool skip(const Deliver& delivery);
     void on_ack(const AckPacket& ack);
-    /// Returns true if this connection has had a message of QoS 1 or 2 from a queue.
-    bool has_sent_jobs() const { return has_sent_jobs_; }
 
     /// Returns true if the client waits for a message of QoS 2 from an earlier connection.
     bool awaits_earlier() const { return flights_.has_earlier_of_qos_2(); }
@@ -95,7 +93,6 @@ private:
     /// The first pending delivery waits for an acknowledgement.
     bool is_stalled_ = false;
     bool has_prefetch_ = false;
-    bool has_sent_jobs_ = false;
     bool has_stored_unacknowledged_ = false;
 };
 

@@ -49,8 +49,9 @@ bool Session::accepts_input() const {
     if (state_ == State::storing_will && handshake_->is_slow && context_.host.is_clustered())
         return input_.size() < kUnchargedInputBytes && !has_waiting_disconnect_;
     if (!looks_ahead()) return takes_packets() && !is_throttled_ && !inbox_.is_full();
+    has_stopped_looking_ahead_ |= !context_.bodies.has_spare_room();
     // The end of the socket would discard the publishes before a DISCONNECT.
-    return state_ == State::running && !has_waiting_disconnect_ &&
+    return state_ == State::running && !has_waiting_disconnect_ && !has_stopped_looking_ahead_ &&
            input_.size() < kLookAheadBytesMax;
 }
 
@@ -140,7 +141,9 @@ void Session::finish_event() {
     }
     if (state_ == State::draining && !awaits_answers()) close_in_core();
     if (state_ > State::running) Bytes().swap(input_);
-    context_.bodies.set(input_.size() < kUnchargedInputBytes ? 0 : input_.size());
+    const bool is_charged = input_.size() >= kUnchargedInputBytes || looks_ahead();
+    context_.bodies.set(is_charged ? input_.size() : 0);
+    has_stopped_looking_ahead_ &= looks_ahead();
 }
 
 void Session::handle(Failure& failure) { context_.fail(failure.reason, std::move(failure.text)); }

@@ -73,9 +73,9 @@ private:
                !context_.failure && !looks_ahead();
     }
     /// A will that does not wait for the end of an alarm discards the blocked publishes. They must
-    /// stay if they may be the results of jobs, which will not be delivered again.
+    /// stay if they may be a subscriber's results for jobs that will not be delivered again.
     bool will_overtakes_alarm() const {
-        return will_ && !context_.core.blocked_reason().empty() && !outbox_.has_sent_jobs();
+        return will_ && !context_.core.blocked_reason().empty() && subscriptions_.all().empty();
     }
     /// Returns true if the input of a blocked client is read but not handled. The session would
     /// otherwise not notice that the client is gone.
@@ -178,6 +178,9 @@ private:
     /// This many bytes of it are whole packets other than DISCONNECT.
     std::size_t scanned_bytes_ = 0;
     bool has_waiting_disconnect_ = false;
+    /// A read was refused for lack of memory. That must hold until the alarm ends, because nothing
+    /// resumes the reading, and the unread pings would count as silence.
+    mutable bool has_stopped_looking_ahead_ = false;
 
     Subscriptions subscriptions_;
     Inbox inbox_{context_, subscriptions_};

@@ -135,6 +135,21 @@ class Wills(MqttCase):
         writer.close()
         self.assertEqual(b"will", self.receive(watcher).payload)
 
+    def test_blocked_clients_with_wills_do_not_fill_the_memory(self):
+        self.restart_with("vm_memory_high_watermark.absolute=128MB")
+        writers = [self.client(f"w{n}", will=Message("gone/w", "will")) for n in range(40)]
+        self.set_alarm(True)
+        packet = writers[0].publish_bytes(Message("t", "x" * 10_000))
+        for writer in writers:
+            writer.send(packet)
+        self.eventually(lambda: {one["state"] for one in self.get("/connections")} == {"blocked"})
+        for _ in range(20):
+            for writer in writers:
+                writer.send(packet)
+            time.sleep(0.02)
+        read = sum(one["recv_oct"] for one in self.get("/connections"))
+        self.assertLess(read, 6_000_000)
+
     def set_alarm(self, is_on):
         subprocess.run([LEVERET, "ctl", "--data-dir", self.broker.data_dir, "-q",
                         "set_disk_free_limit", "1000000GB" if is_on else "1MB"], check=True)
