@@ -225,7 +225,6 @@ private:
     void on_last_frame(CloseCode code, Time now) {
         if (!is_inner_busy()) return close(code, now);
         postponed_close_ = code;
-        deadline_ = now.monotonic + close_timeout_;
     }
 
     void close(CloseCode code, Time now) {

@@ -10,6 +10,10 @@
 
 namespace lvt::broker {
 
+inline constexpr ByteView kValidUpgrade =
+    "GET /ws HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
+    "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n";
+
 class StompDriver {
 public:
     explicit StompDriver(bool is_web) {
@@ -33,12 +37,24 @@ public:
         });
     }
 
+    /// Passes the input in one piece, and lets the core answer only after the delay.
+    void feed_to_slow_core(ByteView input, Milliseconds delay) {
+        session_->on_bytes(input, now_);
+        now_.monotonic += delay;
+        session_->on_timer(now_);
+        settle();
+    }
+
     /// Closes the socket, checks that the session ends, and returns all that it has sent.
     Bytes finish() {
         session_->on_socket_closed(now_);
         settle();
         ASSERT(session_->done());
         return sent_;
+    }
+
+    ByteView last_routing_key() const {
+        return last_published_ ? ByteView(last_published_->routing_key()) : ByteView();
     }
 
 private:

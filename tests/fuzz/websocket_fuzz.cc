@@ -7,10 +7,6 @@
 namespace lvt::broker {
 namespace {
 
-constexpr ByteView kValidUpgrade =
-    "GET /ws HTTP/1.1\r\nHost: a\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n"
-    "Sec-WebSocket-Version: 13\r\nSec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n\r\n";
-
 void check_websocket_output(ByteView output) {
     using websocket::Opcode;
     if (!output.starts_with("HTTP/1.1 101 ")) return;

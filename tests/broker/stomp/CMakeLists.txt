@@ -1,3 +1,3 @@
 if(TARGET leveret_stomp)
-    leveret_test(stomp_test SOURCES repeats_test.cc LIBRARIES leveret_stomp leveret_websocket)
+    leveret_test(stomp_test SOURCES repeats_test.cc web_close_test.cc LIBRARIES leveret_stomp leveret_websocket)
 endif()
