@@ -72,15 +72,13 @@ private:
         return (state_ == State::running || state_ == State::connecting) && !context_.is_busy &&
                !context_.failure && !looks_ahead();
     }
-    /// A will that does not wait for the end of an alarm discards the blocked publishes. They must
-    /// stay if they may be a subscriber's results for jobs that will not be delivered again.
-    bool will_overtakes_alarm() const {
-        return will_ && !context_.core.blocked_reason().empty() && subscriptions_.all().empty();
-    }
-    /// Returns true if the input of a blocked client is read but not handled. The session would
-    /// otherwise not notice that the client is gone.
+    /// While an alarm blocks a client with a will, its input is read but not handled. The session
+    /// would otherwise not notice that the client is gone. The end discards the blocked commands,
+    /// so it must wait if they may be a subscriber's results, or store the packet IDs of QoS 2.
     bool looks_ahead() const {
-        return is_throttled_ && will_overtakes_alarm() && !has_lost_socket_;
+        return is_throttled_ && will_ && !context_.core.blocked_reason().empty() &&
+               !has_lost_socket_ && subscriptions_.all().empty() &&
+               !inbox_.has_unrecorded_publishes();
     }
     void scan_for_disconnect();
     /// A delivery must not precede the SUBACK or the options of its subscription.

@@ -78,7 +78,7 @@ void Session::end(Milliseconds linger) {
 
 bool Session::awaits_answers() const {
     if (will_check_ == WillCheck::awaited || (will_ && will_->awaits_record())) return true;
-    return inbox_.has_unrecorded_publishes() && !will_overtakes_alarm();
+    return inbox_.has_unrecorded_publishes();
 }
 
 void Session::close_in_core() {

@@ -182,6 +182,17 @@ class Wills(MqttCase):
         self.set_alarm(False)
         self.expect_result_and_will(watcher)
 
+    def test_a_will_waits_behind_a_blocked_publish_of_qos_2(self):
+        watcher = self.watcher()
+        meter = self.client("m", will=Message("gone/m", "will", 1), properties=LASTING)
+        self.set_alarm(True)
+        meter.send(meter.publish_bytes(Message("gone/result", "result", 2, False, 1)))
+        self.await_block()
+        meter.close()
+        time.sleep(0.2)
+        self.set_alarm(False)
+        self.expect_result_and_will(watcher)
+
     def test_a_takeover_waits_for_the_blocked_result_of_an_acknowledged_job(self):
         watcher = self.watcher()
         worker, result, acknowledgement = self.work_during_an_alarm(2)
