@@ -299,6 +299,13 @@ bool write_fits(const CoreContext& core, const Queue& queue, const Message& mess
            (is_of_session && lets_session_go_on(core, *queue.table, message, growth));
 }
 
+/// The last space of a volume is for acknowledgements and purges, and a client can do without a
+/// stored will.
+bool is_will_without_space(const CoreContext& core, const Queue& queue, const Message& message) {
+    return core.alarm.disk_is_critical && is_will(queue, message.routing_key()) &&
+           !message.body().empty() && !queue.table->find(message.routing_key());
+}
+
 }  // namespace
 
 void run_table(CoreContext& core, Paging& paging, Queue& queue, bool may_deliver) {
@@ -317,7 +324,8 @@ void run_table(CoreContext& core, Paging& paging, Queue& queue, bool may_deliver
 }
 
 bool table_refuses(CoreContext& core, Queue& queue, const Message& message) {
-    if (message.exchange() != ByteView(queue.entry.name) || is_overtaken(queue, message))
+    if (message.exchange() != ByteView(queue.entry.name) || is_overtaken(queue, message) ||
+        is_will_without_space(core, queue, message))
         return true;
     KeyTable& table = *queue.table;
     if (write_fits(core, queue, message)) return false;

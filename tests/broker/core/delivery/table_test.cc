@@ -202,6 +202,21 @@ TEST(Tables, AFullTableLetsASessionWithoutEpochsGoOn) {
     EXPECT_FALSE(fits("in.2", options.core.pinned_bytes_max / 8, 2));
 }
 
+TEST(Tables, ANearlyFullVolumeTakesNoNewWill) {
+    SimBroker broker;
+    SimClient& client = table_client(broker);
+    const auto takes = [&](ByteView key, ByteView value) {
+        send_state(client, "", key, value, 1);
+        return std::holds_alternative<amqp::BasicAck>(client.next("a confirm").method);
+    };
+    ASSERT_TRUE(takes("will.old", "x"));
+    AlarmState alarm;
+    alarm.disk = alarm.disk_is_critical = true;
+    broker.core().on_alarm(alarm, broker.clock().now());
+    EXPECT_FALSE(takes("will.new", "x"));
+    EXPECT_TRUE(takes("will.old", ""));
+}
+
 TEST(Tables, SessionStateIsSeparateForEachQueueAndEndsWithIt) {
     SimBroker broker;
     SimClient& client = table_client(broker);
