@@ -202,6 +202,14 @@ TEST(Tables, AFullTableLetsASessionWithoutEpochsGoOn) {
     EXPECT_FALSE(fits("in.2", options.core.pinned_bytes_max / 8, 2));
 }
 
+TEST(Tables, AnAlarmDoesNotBeginToBlockAtARetainedCopy) {
+    SimBroker broker;
+    SimClient& client = table_client(broker);
+    broker.core().on_alarm({true, false}, broker.clock().now());
+    retain(client, {{"a", "1"}});
+    EXPECT_EQ(read_entries(client).size(), 1u);
+}
+
 TEST(Tables, ANearlyFullVolumeTakesNoNewWill) {
     SimBroker broker;
     SimClient& client = table_client(broker);
