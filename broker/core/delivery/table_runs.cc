@@ -273,30 +273,30 @@ void serve_reads(CoreContext& core, Queue& queue) {
     });
 }
 
-/// Returns true for the small additions without which a stored session cannot go on. The lasting
-/// ones can exceed the budget, and must not leave the open packets without room.
+/// Returns true for the small lasting additions without which a stored session cannot go on.
 bool lets_session_go_on(
-    const CoreContext& core, const KeyTable& table, const Message& message, std::uint64_t growth) {
-    const ByteView key = message.routing_key();
-    const ByteView name = key.substr(key.find('.') + 1);
+    const KeyTable& table, const Message& message, ByteView name, std::uint64_t growth) {
     if (name == kIdentitiesKey) return message.body().size() <= kShortIdentitiesBytes;
-    if (name.starts_with(kIncomingKeyPrefix) || name.starts_with(kOutgoingKeyPrefix)) {
-        const std::uint64_t bytes = fixed_key_bytes(core) + growth;
-        return core.pinned.led_keys_fit(bytes - std::min(bytes, core.pinned.key_bytes_max() / 4));
-    }
-    const TableEntry* const old = table.find(key);
+    const TableEntry* const old = table.find(message.routing_key());
     return old && old->epoch() == 0 && amqp::Properties(message.properties()).timestamp() &&
            growth <= kFirstEpochBytes;
 }
 
-/// Retained messages and wills leave an eighth of the keys' budget to sessions, which cannot work
-/// without it.
 bool write_fits(const CoreContext& core, const Queue& queue, const Message& message) {
     const std::uint64_t growth = queue.table->growth_by(message);
+    if (growth == 0) return true;
     const std::uint64_t bytes = fixed_key_bytes(core) + growth;
-    const bool is_of_session = is_session_table(queue) && !is_will(queue, message.routing_key());
-    return growth == 0 || core.pinned.led_keys_fit(bytes + (is_of_session ? 0 : bytes / 7)) ||
-           (is_of_session && lets_session_go_on(core, *queue.table, message, growth));
+    const ByteView key = message.routing_key();
+    // Retained messages and wills leave an eighth of the keys' budget to sessions, which cannot
+    // work without it.
+    if (!is_session_table(queue) || is_will(queue, key))
+        return core.pinned.led_keys_fit(bytes + bytes / 7);
+    // The lasting entries can exceed the budget, and must not leave the open packets without room.
+    const ByteView name = key.substr(key.find('.') + 1);
+    if (name.starts_with(kIncomingKeyPrefix) || name.starts_with(kOutgoingKeyPrefix))
+        return core.pinned.led_keys_fit(bytes - std::min(bytes, core.pinned.key_bytes_max() / 4));
+    return core.pinned.led_keys_fit(bytes) ||
+           lets_session_go_on(*queue.table, message, name, growth);
 }
 
 /// The last space of a volume is for acknowledgements and purges, and a client can do without a

@@ -90,7 +90,7 @@ void StoredSession::add(ByteView key, ByteView properties, ByteView value) {
             if (in.ok()) reads.push_back(std::move(one));
         }
     } else if (key.starts_with(kIncomingKeyPrefix)) {
-        if (const auto id = parse_number<PacketId>(key.substr(3)))
+        if (const auto id = parse_number<PacketId>(key.substr(kIncomingKeyPrefix.size())))
             incoming.push_back({*id, in.rest().empty() ? 0 : in.u64()});
     } else if (key.starts_with(kOutgoingKeyPrefix) || key == kUnacknowledgedKey) {
         while (in.ok() && !in.rest().empty()) {
