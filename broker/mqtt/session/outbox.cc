@@ -50,6 +50,7 @@ void Outbox::restore(const StoredSession& stored) {
     for (const StoredRead& read : stored.reads)
         if (subscriptions_.find(read.filter)) retained_.add(read);
     if (stored.outgoing.empty()) return;
+    has_delivered_ = true;
     std::vector<StoredDelivery> deliveries = stored.outgoing;
     sort_by_age(deliveries);
     flights_.restore(deliveries);
@@ -214,6 +215,7 @@ void Outbox::release_unsent(PacketId id) {
 }
 
 void Outbox::transmit(const MessagePtr& message, const PublishHead& head, std::size_t head_size) {
+    has_delivered_ = true;
     if (delayed_.empty() && (head.qos < 2 || !context_.is_stored)) {
         head.put(context_.output.reserve(head_size), context_.version);
         context_.output.commit(head_size);

@@ -33,6 +33,8 @@ public:
     void on_delivery(Deliver&& delivery);
     bool skip(const Deliver& delivery);
     void on_ack(const AckPacket& ack);
+    /// Returns true if this connection has sent a message, or has continued an earlier delivery.
+    bool has_delivered() const { return has_delivered_; }
 
     /// Returns true if the client waits for a message of QoS 2 from an earlier connection.
     bool awaits_earlier() const { return flights_.has_earlier_of_qos_2(); }
@@ -93,6 +95,7 @@ private:
     /// The first pending delivery waits for an acknowledgement.
     bool is_stalled_ = false;
     bool has_prefetch_ = false;
+    bool has_delivered_ = false;
     bool has_stored_unacknowledged_ = false;
 };
 

@@ -74,10 +74,10 @@ private:
     }
     /// While an alarm blocks a client with a will, its input is read but not handled. The session
     /// would otherwise not notice that the client is gone. The end discards the blocked commands,
-    /// so it must wait if they may be a subscriber's results, or store the packet IDs of QoS 2.
+    /// so it must wait if they may be the results of jobs, or store the packet IDs of QoS 2.
     bool looks_ahead() const {
         return is_throttled_ && will_ && !context_.core.blocked_reason().empty() &&
-               !has_lost_socket_ && subscriptions_.all().empty() &&
+               !has_lost_socket_ && subscriptions_.all().empty() && !outbox_.has_delivered() &&
                !inbox_.has_unrecorded_publishes();
     }
     void scan_for_disconnect();

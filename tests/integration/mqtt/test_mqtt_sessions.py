@@ -182,6 +182,18 @@ class Wills(MqttCase):
         self.set_alarm(False)
         self.expect_result_and_will(watcher)
 
+    def test_a_will_waits_behind_the_blocked_result_of_a_worker_that_has_unsubscribed(self):
+        watcher = self.watcher()
+        worker, result, acknowledgement = self.work_during_an_alarm(1)
+        worker.send(acknowledgement)
+        unsubscribe(worker, "jobs")
+        worker.send(result)
+        self.await_block()
+        worker.close()
+        time.sleep(0.2)
+        self.set_alarm(False)
+        self.expect_result_and_will(watcher)
+
     def test_a_will_waits_behind_a_blocked_publish_of_qos_2(self):
         watcher = self.watcher()
         meter = self.client("m", will=Message("gone/m", "will", 1), properties=LASTING)
