@@ -239,6 +239,7 @@ void CoreState::on_due(Waiter& waiter) {
 }
 
 Result<void> CoreState::take(RemoteNode& peer, PeerItem& item) {
+    if (flow_control_.take_alarm(peer, item)) return {};
     const auto visit = [&]<class Item>(Item& one) -> Result<void> {
         if constexpr (requires { forwarded_sessions_.handle(peer, one); }) {
             return forwarded_sessions_.handle(peer, one);
@@ -252,16 +253,14 @@ Result<void> CoreState::take(RemoteNode& peer, PeerItem& item) {
             forwarded_publishes_.handle(peer, one);
         } else if constexpr (std::is_same_v<Item, PeerRelay>) {
             core_.output.relayed.push_back({peer.id, Relayed::Kind::message, std::move(one.bytes)});
-        } else if constexpr (std::is_same_v<Item, PeerAlarm>) {
-            peer.alarm = {one.memory, one.disk};
-            flow_control_.refresh();
         } else if constexpr (std::is_same_v<Item, LentDeliver>) {
             return Error{ErrorKind::corrupt, "it sent a delivery without its message"};
         } else {
-            // Peers handles the first two, and only version 0.2.0 needs the third.
+            // Peers handles the first two, FlowControl the third, and only version 0.2.0 needs the
+            // last.
             static_assert(
                 std::is_same_v<Item, PeerHello> || std::is_same_v<Item, PeerNeeds> ||
-                std::is_same_v<Item, PeerTransaction>);
+                std::is_same_v<Item, PeerAlarm> || std::is_same_v<Item, PeerTransaction>);
         }
         return {};
     };

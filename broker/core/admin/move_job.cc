@@ -205,7 +205,7 @@ bool MoveJob::move(Queue& queue, const QueuedMessage& entry) {
     ++moved_;
     if (!to.queue) return core_.settle(queue, taken.seq, message), true;
     core_.output.grown_bytes += copy->charge();
-    if (letters_.mover().is_any_disk_critical()) bytes_in_alarm_ += copy->charge();
+    if (core_.alarm.disk_is_critical) bytes_in_alarm_ += copy->charge();
     letters_.send(queue, taken, copy, *to.queue, progress_);
     return true;
 }

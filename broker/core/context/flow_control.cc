@@ -90,11 +90,27 @@ void FlowControl::send_alarm(RemoteNode& peer) const {
         send_aside(peer, core_.pool, kDiskCritical, own_alarm_.disk_is_full ? "full" : "");
 }
 
+bool FlowControl::take_alarm(RemoteNode& peer, const PeerItem& item) {
+    const auto* const aside = std::get_if<PeerDirectReply>(&item);
+    if (const auto* const alarm = std::get_if<PeerAlarm>(&item)) {
+        peer.alarm = {alarm->memory, alarm->disk};
+    } else if (aside && aside->name == kDiskCritical) {
+        peer.alarm.disk_is_critical = true;
+        peer.alarm.disk_is_full = aside->vhost == "full";
+        core_.copies.limit_for_peer(peer.alarm);
+    } else {
+        return false;
+    }
+    refresh();
+    return true;
+}
+
 void FlowControl::refresh() {
     AlarmState alarm = own_alarm_;
     for (const auto& [id, peer] : peers_.all()) {
         alarm.memory |= peer->alarm.memory;
         alarm.disk |= peer->alarm.disk;
+        alarm.disk_is_critical |= peer->alarm.disk_is_critical;
     }
     // Other nodes report only that they have an alarm, not whether it spares small publishers.
     alarm.spares_small = own_alarm_.spares_small && alarm.memory == own_alarm_.memory;

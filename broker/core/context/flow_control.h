@@ -11,6 +11,7 @@
 
 #include "broker/core/context/core_context.h"
 #include "broker/core/context/session_state.h"
+#include "broker/core/peer/peer_item.h"
 
 #include <optional>
 #include <vector>
@@ -33,6 +34,8 @@ public:
     AlarmState own_alarm() const { return own_alarm_; }
     /// Reports this node's alarm to another node.
     void send_alarm(RemoteNode& peer) const;
+    /// Returns false, and does nothing, unless the item reports the alarm of that node.
+    bool take_alarm(RemoteNode& peer, const PeerItem& item);
     /// Combines the alarms of all nodes again, after one of them may have changed. As in RabbitMQ,
     /// an alarm on any node blocks publishers.
     void refresh();

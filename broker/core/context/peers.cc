@@ -183,12 +183,6 @@ Result<void> Peers::handle_item(RemoteNode& peer, PeerItem& item) {
         if (aside->name == kLevelKnown)
             return read_number(aside->vhost, core_.peer_levels[peer.id]);
         if (aside->name == kApplied) return read_number(aside->vhost, peer.applied_index.emplace());
-        if (aside->name == kDiskCritical) {
-            peer.alarm.disk_is_critical = true;
-            peer.alarm.disk_is_full = aside->vhost == "full";
-            core_.copies.limit_for_peer(peer.alarm);
-            return {};
-        }
         if (aside->name == kLimitCounts) return read_limit_counts(aside->vhost, peer.limit_counts);
     }
     return listener_.take(peer, item);

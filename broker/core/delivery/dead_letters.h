@@ -21,8 +21,7 @@ public:
     virtual bool has_room_in_transit(const Queue& from) const = 0;
     /// Returns true if the queue is not replicated, and its node cannot be reached.
     virtual bool is_down(const QueueEntry& target) const = 0;
-    /// Returns true if the volume of this node or of another one is nearly full.
-    virtual bool is_any_disk_critical() const = 0;
+    /// Returns true if the volume of that node is nearly full.
     virtual bool is_disk_critical_at(cluster::NodeId peer) const = 0;
 
 protected:

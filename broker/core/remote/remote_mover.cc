@@ -53,12 +53,6 @@ bool RemoteMover::is_down(const QueueEntry& target) const {
     return !target.here && !target.replicated && !peers_.reachable_home(target);
 }
 
-bool RemoteMover::is_any_disk_critical() const {
-    return core_.alarm.disk_is_critical || std::ranges::any_of(peers_.all(), [](const auto& peer) {
-               return peer.second->alarm.disk_is_critical;
-           });
-}
-
 bool RemoteMover::is_disk_critical_at(cluster::NodeId peer) const {
     const RemoteNode* const node = peers_.reachable(peer);
     return node && node->alarm.disk_is_critical;

@@ -31,7 +31,6 @@ public:
         RemoteMoves moves, const Queue& from, storage::Seq seq, const MessagePtr& message) override;
     bool has_room_in_transit(const Queue& from) const override;
     bool is_down(const QueueEntry& target) const override;
-    bool is_any_disk_critical() const override;
     bool is_disk_critical_at(cluster::NodeId peer) const override;
     void send_moves(RemoteNode& peer);
     /// Redirects the shard's moves after its leader has changed. The previous leader may reject a

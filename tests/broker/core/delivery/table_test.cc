@@ -349,6 +349,22 @@ TEST_P(ReplicatedTableTest, EveryNodeReadsAndWritesAlsoAfterAFailover) {
     for (std::size_t node = 1; node < 3; ++node) EXPECT_EQ(read_at(node), expected) << node;
 }
 
+TEST_P(ReplicatedTableTest, NoNewWillIsStoredWhileTheVolumeOfAnyNodeIsNearlyFull) {
+    upgrade();
+    SimClient& client = table_client(nodes.node(1));
+    const auto stores_will = [&](std::size_t node, AlarmState alarm) {
+        nodes.node(node).core().on_alarm(alarm, nodes.node(node).clock().now());
+        nodes.advance(Milliseconds{100});
+        send_state(client, "", fmt::format("will.{}", node), "x", 1);
+        nodes.advance(Milliseconds{100});
+        return confirms(client).first == 1;
+    };
+    for (std::size_t node = 0; node < 3; ++node) {
+        EXPECT_FALSE(stores_will(node, {.disk = true, .disk_is_critical = true})) << node;
+        EXPECT_TRUE(stores_will(node, {.disk = true})) << node;
+    }
+}
+
 TEST_P(ReplicatedTableTest, AReadAtAFollowerMayExceedTheDeliveryWindow) {
     upgrade();
     TableContents entries;
