@@ -51,7 +51,7 @@ bool MoveJob::step(Queue& queue) {
         leave(target ? fmt::format("queue '{}' is full", target->name) : "a target was deleted");
     }
     if (const char* const obstacle = has_examined_all_ ? nullptr : find_obstacle()) {
-        reason_ = obstacle;
+        failure_ = obstacle;
         leave_rest(queue);
         has_examined_all_ = true;
     }
@@ -59,7 +59,7 @@ bool MoveJob::step(Queue& queue) {
         // The source has the only copy of the messages in transit, so it must not seem empty.
         moved_ -= progress_->in_transit;
         left_ += progress_->in_transit;
-        reason_ = find_obstacle();
+        failure_ = find_obstacle();
         return true;
     }
     if (!has_examined_all_)
@@ -220,8 +220,10 @@ MoveJob::Target MoveJob::target_of(const Queue& queue, const Message& message) {
     QueueEntry* const found = vhost.find_queue(name);
     if (!found || found->going) return {.refusal = fmt::format("there is no queue '{}'", name)};
     if (found->exclusive) return {.refusal = fmt::format("queue '{}' is exclusive", name)};
-    if (letters_.mover().is_down(*found))
-        return {.refusal = fmt::format("the node of queue '{}' is down", name)};
+    if (letters_.mover().is_down(*found)) {
+        failure_ = fmt::format("the node of queue '{}' is down", name);
+        return {.refusal = failure_};
+    }
     const std::optional<Principal>& mover = request_.principal;
     if (mover && !has_right(core_.topology, *mover, vhost, Right::write, name))
         return {.refusal = fmt::format("user '{}' may not write to queue '{}'", mover->user, name)};
@@ -243,6 +245,11 @@ AdminReply MoveJob::reply() {
     out.text = std::move(reason_);
     out.count = moved_;
     out.left = left_;
+    // A script must not go on to delete the source, as it would after a complete move.
+    if (!failure_.empty() && left_ > 0) {
+        out.outcome = AdminOutcome::unavailable;
+        out.text = fmt::format("{} moved and {} left, because {}", moved_, left_, failure_);
+    }
     return out;
 }
 

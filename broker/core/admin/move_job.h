@@ -73,6 +73,8 @@ private:
     std::uint64_t left_ = 0;
     /// The first reason for which a message was left in the queue.
     std::string reason_;
+    /// It names the trouble of a node that keeps the job from moving all messages.
+    std::string failure_;
 };
 
 }  // namespace lvt::broker

@@ -314,7 +314,8 @@ TEST_P(QueueOperations, ANearlyFullVolumeEndsALongMoveButNotADrop) {
     EXPECT_EQ(move("to", To::queue, "from").count, 200u) << "a high limit leaves ample space";
     broker_.core().on_alarm({.disk = true, .disk_is_critical = true}, broker_.clock().now());
     const AdminReply reply = move("from", To::queue, "to");
-    EXPECT_EQ(reply.text, "a node is low on disk");
+    EXPECT_EQ(reply.outcome, AdminOutcome::unavailable);
+    EXPECT_TRUE(reply.text.ends_with("because a node is low on disk")) << reply.text;
     EXPECT_EQ(std::pair(reply.count, reply.left), std::pair(ready("to"), ready("from")));
     EXPECT_GT(reply.left, 100u);
     EXPECT_EQ(move("from", To::nowhere).count, reply.left);

@@ -262,7 +262,8 @@ TEST_P(LargeRemoteLoss, AMoveWaitsForItsTargetAndEndsIfThatDoesNotReply) {
     cluster.stall(0, 1);
     const AdminReply reply =
         cluster.node(0).administer(MoveMessages{.vhost = "/", .queue = "q", .target = "target"});
-    EXPECT_EQ(reply.text, "the node of a target does not reply");
+    EXPECT_EQ(reply.outcome, AdminOutcome::unavailable);
+    EXPECT_EQ(reply.text, "0 moved and 60 left, because the node of a target does not reply");
     EXPECT_EQ(std::pair(reply.count, reply.left), std::pair(0ul, 60ul));
     cluster.unstall_all();
     cluster.run();
@@ -321,7 +322,8 @@ TEST_P(RemoteLoss, AMoveLeavesTheMessagesIfTheNodeOfItsTargetIsDown) {
     request.target = "target";
     const AdminReply reply = cluster.node(0).administer(std::move(request));
     EXPECT_EQ(reply.left, 3u);
-    EXPECT_EQ(reply.text, "the node of queue 'target' is down");
+    EXPECT_EQ(reply.outcome, AdminOutcome::unavailable);
+    EXPECT_EQ(reply.text, "0 moved and 3 left, because the node of queue 'target' is down");
     EXPECT_EQ(cluster.node(0).queue("q").messages_ready, 3u);
 }
 
