@@ -42,6 +42,9 @@ inline constexpr int kWillEpochRandomBits = 20;
 inline constexpr std::uint64_t kWillEpochMargin = std::uint64_t{2000} << kWillEpochRandomBits;
 /// A write of a will with this `type` is nacked unless the entry exists with the same epoch.
 inline constexpr ShortView kWillUpdateType = "update";
+/// A nearly full volume takes a new will only with this `type`. Its connection has ended, so nothing
+/// but the entry can still publish it.
+inline constexpr ShortView kEndedWillType = "ended";
 /// The queues of stored sessions have this prefix.
 inline constexpr ByteView kSessionQueuePrefix = "mqtt-subscription-";
 /// This value in the reserved field marks a method of an MQTT session. Its queue.delete with

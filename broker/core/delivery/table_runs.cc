@@ -303,7 +303,8 @@ bool write_fits(const CoreContext& core, const Queue& queue, const Message& mess
 /// stored will.
 bool is_will_without_space(const CoreContext& core, const Queue& queue, const Message& message) {
     return core.alarm.disk_is_critical && is_will(queue, message.routing_key()) &&
-           !message.body().empty() && !queue.table->find(message.routing_key());
+           !message.body().empty() && !queue.table->find(message.routing_key()) &&
+           amqp::Properties(message.properties()).type() != ByteView(kEndedWillType);
 }
 
 }  // namespace

@@ -27,10 +27,10 @@ OwnWills::OwnWills(ServiceParts& parts) : parts_(parts) {
 }
 
 MessagePtr OwnWills::entry(
-    ByteView client_id, std::uint64_t epoch, ByteView value, bool is_update) {
+    ByteView client_id, std::uint64_t epoch, ByteView value, ShortView type) {
     amqp::PropertiesBuilder builder;
     builder.set_timestamp(epoch);
-    if (is_update) builder.set_text(amqp::property::kType, kWillUpdateType);
+    if (!ByteView(type).empty()) builder.set_text(amqp::property::kType, type);
     const Bytes properties = builder.build();
     const Bytes key = StoredWill::key_of(client_id);
     return MessageBuilder::build(
@@ -73,7 +73,7 @@ void OwnWills::write(Record& record, StoredWill will) {
         answer_store(found->second, is_stored ? Notice::will_stored : Notice::will_not_stored);
     };
     parts_.tables.write(
-        record.name.vhost, entry(record.name.id, record.epoch, will.encode(), false), on_written);
+        record.name.vhost, entry(record.name.id, record.epoch, will.encode()), on_written);
 }
 
 void OwnWills::answer_store(const Record& record, Notice notice) {
@@ -118,7 +118,7 @@ void OwnWills::cancel(const ClientName& name) {
     if (table && !table->table->find(StoredWill::key_of(name.id))) return;
     const std::uint64_t epoch =
         std::max(last_epoch_, (parts_.message_ms() + 1) << kWillEpochRandomBits);
-    parts_.tables.write(name.vhost, entry(name.id, epoch, {}, false), nullptr);
+    parts_.tables.write(name.vhost, entry(name.id, epoch, {}), nullptr);
 }
 
 void OwnWills::read_epoch(
@@ -183,7 +183,7 @@ void OwnWills::update(const ClientName& name, std::uint64_t epoch, const Bytes& 
         // A rejection does not tell whether the record is another one, or the table was unavailable.
         if (!is_written) retries_.push_back(update);
     };
-    parts_.tables.write(name.vhost, entry(name.id, epoch, value, true), on_written);
+    parts_.tables.write(name.vhost, entry(name.id, epoch, value, kWillUpdateType), on_written);
 }
 
 void OwnWills::retry(const Update& one) {
@@ -195,7 +195,7 @@ void OwnWills::retry(const Update& one) {
             update(one.name, one.epoch, one.value);
         else if (one.creates && epoch < one.epoch)
             parts_.tables.write(
-                one.name.vhost, entry(one.name.id, one.epoch, one.value, false), nullptr);
+                one.name.vhost, entry(one.name.id, one.epoch, one.value, kEndedWillType), nullptr);
     });
 }
 

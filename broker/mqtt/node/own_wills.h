@@ -59,7 +59,7 @@ private:
     static ClientKey key_of(const ClientAddress& client) {
         return {client.lane, client.session.slot, client.session.epoch};
     }
-    MessagePtr entry(ByteView client_id, std::uint64_t epoch, ByteView value, bool is_update);
+    MessagePtr entry(ByteView client_id, std::uint64_t epoch, ByteView value, ShortView type = {});
     /// `done` gets the epoch of the record, which is 0 if there is none. It gets nothing after a failure.
     void read_epoch(const ClientName& name, std::function<void(std::optional<std::uint64_t>)> done);
     void write(Record& record, StoredWill will);

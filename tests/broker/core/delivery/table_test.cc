@@ -210,7 +210,7 @@ TEST(Tables, AnAlarmDoesNotBeginToBlockAtARetainedCopy) {
     EXPECT_EQ(read_entries(client).size(), 1u);
 }
 
-TEST(Tables, ANearlyFullVolumeTakesNoNewWill) {
+TEST(Tables, ANearlyFullVolumeTakesANewWillOnlyIfItsConnectionHasEnded) {
     SimBroker broker;
     SimClient& client = table_client(broker);
     const auto takes = [&](ByteView key, ByteView value) {
@@ -223,6 +223,11 @@ TEST(Tables, ANearlyFullVolumeTakesNoNewWill) {
     broker.core().on_alarm(alarm, broker.clock().now());
     EXPECT_FALSE(takes("will.new", "x"));
     EXPECT_TRUE(takes("will.old", ""));
+    amqp::PropertiesBuilder ended;
+    ended.set_timestamp(1);
+    ended.set_text(amqp::property::kType, kEndedWillType);
+    client.publish_with(1, kSessionTable, "will.new", ended.build(), "x");
+    client.expect<amqp::BasicAck>();
 }
 
 TEST(Tables, SessionStateIsSeparateForEachQueueAndEndsWithIt) {
