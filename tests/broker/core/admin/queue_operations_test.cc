@@ -315,7 +315,10 @@ TEST_P(QueueOperations, ANearlyFullVolumeEndsALongMoveButNotADrop) {
     broker_.core().on_alarm({.disk = true, .disk_is_critical = true}, broker_.clock().now());
     const AdminReply reply = move("from", To::queue, "to");
     EXPECT_EQ(reply.outcome, AdminOutcome::unavailable);
-    EXPECT_TRUE(reply.text.ends_with("because a node is low on disk")) << reply.text;
+    EXPECT_EQ(
+        reply.text,
+        fmt::format(
+            "{} moved and {} left, because a node is low on disk", ready("to"), ready("from")));
     EXPECT_EQ(std::pair(reply.count, reply.left), std::pair(ready("to"), ready("from")));
     EXPECT_GT(reply.left, 100u);
     EXPECT_EQ(move("from", To::nowhere).count, reply.left);
