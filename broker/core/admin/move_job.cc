@@ -17,8 +17,8 @@ namespace {
 
 constexpr const char* kGone = "some are not in the queue any more";
 constexpr std::uint64_t kMovingBytesMax = 2 * 1024 * 1024;
-/// A copy takes its space long before its original frees any, so a nearly full volume ends a
-/// long move.
+/// A copy takes its space long before its original frees any. So a full volume ends a move that has
+/// copied this much since a volume became nearly full.
 constexpr std::uint64_t kMovedInAlarmBytesMax = 8 * 1024 * 1024;
 
 const QueuedMessage* find_resident(const Queue& queue, Seq seq) {
@@ -72,7 +72,8 @@ const char* MoveJob::find_obstacle() const {
     if (is_stalled()) return "the node of a target does not reply";
     // The next leader would have the originals of the messages that move now.
     if (core_.stopping) return "the queue's node is stopping";
-    return bytes_in_alarm_ >= kMovedInAlarmBytesMax ? "a node is low on disk" : nullptr;
+    const bool lacks_space = core_.alarm.disk_is_full && bytes_in_alarm_ >= kMovedInAlarmBytesMax;
+    return lacks_space ? "a node is low on disk" : nullptr;
 }
 
 bool MoveJob::is_waiting() const {

@@ -111,6 +111,7 @@ void FlowControl::refresh() {
         alarm.memory |= peer->alarm.memory;
         alarm.disk |= peer->alarm.disk;
         alarm.disk_is_critical |= peer->alarm.disk_is_critical;
+        alarm.disk_is_full |= peer->alarm.disk_is_full;
     }
     // Other nodes report only that they have an alarm, not whether it spares small publishers.
     alarm.spares_small = own_alarm_.spares_small && alarm.memory == own_alarm_.memory;

@@ -306,13 +306,15 @@ TEST_P(QueueOperations, AMoveWaitsForTheDisk) {
     EXPECT_EQ(ready("to"), 150u);
 }
 
-TEST_P(QueueOperations, ANearlyFullVolumeEndsALongMoveButNotADrop) {
+TEST_P(QueueOperations, AFullVolumeEndsALongMoveButNotADrop) {
     declare("from");
     declare("to");
     fill("to", 200, 100'000);
-    broker_.core().on_alarm({.disk = true}, broker_.clock().now());
-    EXPECT_EQ(move("to", To::queue, "from").count, 200u) << "a high limit leaves ample space";
-    broker_.core().on_alarm({.disk = true, .disk_is_critical = true}, broker_.clock().now());
+    AlarmState alarm{.disk = true, .disk_is_critical = true};
+    broker_.core().on_alarm(alarm, broker_.clock().now());
+    EXPECT_EQ(move("to", To::queue, "from").count, 200u) << "the volume still has spare space";
+    alarm.disk_is_full = true;
+    broker_.core().on_alarm(alarm, broker_.clock().now());
     const AdminReply reply = move("from", To::queue, "to");
     EXPECT_EQ(reply.outcome, AdminOutcome::unavailable);
     EXPECT_EQ(
