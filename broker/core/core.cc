@@ -99,6 +99,7 @@ bool Core::set_tracing(ByteView vhost, bool on) { return state_->set_tracing(vho
 BrokerReading Core::stats() const { return state_->stats(); }
 ObjectTotals Core::object_totals() const { return state_->object_totals(); }
 AlarmState Core::alarm() const { return state_->alarm(); }
+bool Core::is_any_volume_full() const { return state_->is_any_volume_full(); }
 const StorageFindings& Core::findings() const { return state_->context().findings; }
 Milliseconds Core::message_time(Time now) const { return state_->context().clock.at(now); }
 void Core::hold_message_clock() { state_->context().clock.hold(); }

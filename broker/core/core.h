@@ -88,6 +88,8 @@ public:
     /// Otherwise it returns false. The share must not outlive the core.
     bool reserve_memory(MemoryShare& share, std::uint64_t bytes, std::uint64_t spare_bytes);
     AlarmState alarm() const;
+    /// Returns true if the volume of this node or a peer has room only for acks and purges.
+    bool is_any_volume_full() const;
     const StorageFindings& findings() const;
 
     /// Returns the clock that measures TTLs and delays (MessageClock).

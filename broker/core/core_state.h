@@ -115,6 +115,7 @@ public:
     void set_spare_disk_bytes(std::uint64_t bytes);
     bool reserve_memory(MemoryShare& share, std::uint64_t bytes, std::uint64_t spare_bytes);
     AlarmState alarm() const { return flow_control_.own_alarm(); }
+    bool is_any_volume_full() const { return core_.alarm.disk_is_full; }
     void on_timer(Time now);
     void catch_up(Time now);
     PendingWork pending_work() const;

@@ -168,6 +168,7 @@ void NodeHost::tick() {
     is_upgraded_ = core_.topology().supports(FeatureLevel::v0_5);
     // Below this level, no will is stored.
     is_cut_off_ = is_clustered_ && is_upgraded_ && !hooks_.reaches_majority();
+    is_any_volume_full_ = core_.is_any_volume_full();
     parts_.tables.close_idle_sessions();
     own_wills_.on_tick();
     due_wills_.on_tick();

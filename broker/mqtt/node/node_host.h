@@ -42,6 +42,7 @@ public:
     void check_group(Bytes key, ClientAddress client, Bytes filter) override;
     bool has_paused(Milliseconds since, Milliseconds now) const override;
     bool is_cut_off() const override { return is_cut_off_; }
+    bool is_any_volume_full() const override { return is_any_volume_full_; }
     bool has_older_members() const override { return is_clustered_ && !is_upgraded_; }
     std::optional<Bytes> mapped_vhost(ByteView parameter, ByteView name) const override;
     bool is_clustered() const override { return is_clustered_; }
@@ -84,6 +85,7 @@ private:
     std::atomic<Milliseconds> last_tick_{Milliseconds::max()};
     std::atomic<Milliseconds> resumed_at_{Milliseconds::min()};
     std::atomic<bool> is_cut_off_{false};
+    std::atomic<bool> is_any_volume_full_{false};
     std::atomic<bool> is_upgraded_{false};
     /// It guards Mapping::vhosts.
     mutable std::mutex mutex_;

@@ -142,7 +142,8 @@ void SessionQueues::resume() {
             if (context_.epoch == 0) return restore_next();
             // A new salt must be durable before a publish uses it.
             if (opening_->stored.first_salt == 0) return verify_epoch([this] { restore_next(); });
-            verify_epoch(nullptr);
+            // The last space of a volume is for acks and purges, and reconnections would use it up.
+            if (!context_.host.is_any_volume_full()) verify_epoch(nullptr);
             restore_next();
         });
     });

@@ -2,8 +2,7 @@
 #include "broker/core/api/tables.h"
 #include "broker/core/topology/clean_group.h"
 #include "broker/core/topology/topology.h"
-#include "tests/broker/core/support/sim_cluster.h"
-#include "tests/broker/mqtt/sim_devices.h"
+#include "tests/broker/mqtt/cluster_fixture.h"
 
 #include <gtest/gtest.h>
 
@@ -30,39 +29,9 @@ private:
     void on_connected() override { send("\x82\x0F\0\1\0\x0A$share/g/t\1"sv); }
 };
 
-/// Node 0 leads the queues, and the parameter is the publisher's node.
-class MqttDeletionTest : public testing::TestWithParam<std::size_t> {
+/// The parameter is the publisher's node.
+class MqttDeletionTest : public MqttClusterTest {
 protected:
-    MqttDeletionTest() {
-        administer(ChangeDefinitions{{RaiseFeatureLevel{kFeatureLevel}}, {}});
-        for (std::size_t node = 0; node < 3; ++node) {
-            const std::vector peers{
-                cluster::NodeId((node + 1) % 3 + 1), cluster::NodeId((node + 2) % 3 + 1)};
-            mqtt_[node].emplace(cluster_.node(node), peers, node + 1);
-        }
-    }
-
-    static SimClusterOptions options() {
-        SimClusterOptions out;
-        out.nodes = 3;
-        out.shards = true;
-        out.core.replicate = Replicate::durable;
-        return out;
-    }
-    void administer(AdminRequest request) {
-        cluster_.node(0).begin(std::move(request));
-        cluster_.advance(100ms);
-    }
-    /// Lets one device work at a node for half a second.
-    void run(SimDevice& device, std::size_t node = 0) {
-        for (int step = 0; step < 50; ++step) {
-            now_ += 10ms;
-            device.step(now_, [&](auto socket) { mqtt_[node]->connect(std::move(socket)); });
-            for (auto& one : mqtt_) one->poll();
-            cluster_.run();
-            cluster_.advance(10ms);
-        }
-    }
     void subscribe_and_leave(const Bytes& id) {
         SimReceiver session(id, false, "topic");
         run(session);
@@ -83,10 +52,6 @@ protected:
         cluster_.hold_metadata(0, false);
         cluster_.advance(100ms);
     }
-
-    SimCluster cluster_{options()};
-    std::array<std::optional<SimMqttNode>, 3> mqtt_;
-    Milliseconds now_{0};
 };
 
 INSTANTIATE_TEST_SUITE_P(Nodes, MqttDeletionTest, testing::Values(0, 1));
