@@ -108,6 +108,13 @@ void SessionQueues::verify_epoch(std::function<void()> done) {
         kSessionRecordKey, StoredSession::record_value(context_.first_salt), std::move(done));
 }
 
+void SessionQueues::write_due_epoch() {
+    // The last space of a volume is for acks and purges, and reconnections would use it up.
+    if (!is_epoch_due_ || context_.host.is_any_volume_full()) return;
+    is_epoch_due_ = false;
+    verify_epoch(nullptr);
+}
+
 void SessionQueues::find_missing_deliveries() {
     amqp::QueueDeclare passive;
     passive.queue = session_queue_name(context_.client_id, 1);
@@ -142,8 +149,8 @@ void SessionQueues::resume() {
             if (context_.epoch == 0) return restore_next();
             // A new salt must be durable before a publish uses it.
             if (opening_->stored.first_salt == 0) return verify_epoch([this] { restore_next(); });
-            // The last space of a volume is for acks and purges, and reconnections would use it up.
-            if (!context_.host.is_any_volume_full()) verify_epoch(nullptr);
+            is_epoch_due_ = true;
+            write_due_epoch();
             restore_next();
         });
     });
