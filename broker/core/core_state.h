@@ -97,7 +97,7 @@ public:
     void on_pages_settled(std::uint64_t bytes) { paging_.on_pages_settled(bytes); }
     void on_alarm(AlarmState alarm, Time now) {
         core_.now = now;
-        event_exchange_.on_alarm(flow_control_.own_alarm(), alarm);
+        event_exchange_.on_alarm(core_.own_alarm, alarm);
         flow_control_.on_alarm(alarm);
     }
     void relieve_memory(std::uint64_t excess_bytes, bool persists, Time now) {
@@ -114,7 +114,7 @@ public:
     void set_pinned_bytes_max(std::uint64_t bytes) { core_.pinned.set_limit(bytes); }
     void set_spare_disk_bytes(std::uint64_t bytes);
     bool reserve_memory(MemoryShare& share, std::uint64_t bytes, std::uint64_t spare_bytes);
-    AlarmState alarm() const { return flow_control_.own_alarm(); }
+    AlarmState alarm() const { return core_.own_alarm; }
     bool is_any_volume_full() const { return core_.alarm.disk_is_full; }
     void on_timer(Time now);
     void catch_up(Time now);

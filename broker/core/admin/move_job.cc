@@ -17,9 +17,11 @@ namespace {
 
 constexpr const char* kGone = "some are not in the queue any more";
 constexpr std::uint64_t kMovingBytesMax = 2 * 1024 * 1024;
-/// A copy takes its space long before its original frees any. So a full volume ends a move that has
-/// copied this much since a volume became nearly full.
+/// A copy takes its space long before its original frees any. So a full volume stops a move that has
+/// copied this much to nearly full volumes.
 constexpr std::uint64_t kMovedInAlarmBytesMax = 8 * 1024 * 1024;
+/// The move fails unless there is space after this time, in which each node measures its volume.
+constexpr Milliseconds kSpaceWait{3000};
 
 const QueuedMessage* find_resident(const Queue& queue, Seq seq) {
     const QueuedMessage* const entry = queue.order.find_from(seq);
@@ -50,6 +52,10 @@ bool MoveJob::step(Queue& queue) {
         const QueueEntry* const target = core_.topology.find_entry(*progress_->rejecting.begin());
         leave(target ? fmt::format("queue '{}' is full", target->name) : "a target was deleted");
     }
+    if (!lacks_space())
+        space_deadline_.reset();
+    else if (!space_deadline_)
+        space_deadline_ = core_.now.monotonic + kSpaceWait;
     if (const char* const obstacle = has_examined_all_ ? nullptr : find_obstacle()) {
         failure_ = obstacle;
         leave_rest(queue);
@@ -72,19 +78,30 @@ const char* MoveJob::find_obstacle() const {
     if (is_stalled()) return "the node of a target does not reply";
     // The next leader would have the originals of the messages that move now.
     if (core_.stopping) return "the queue's node is stopping";
-    const bool lacks_space = core_.alarm.disk_is_full && bytes_in_alarm_ >= kMovedInAlarmBytesMax;
-    return lacks_space ? "a node is low on disk" : nullptr;
+    return space_deadline_ && !awaits_space() ? "a node is low on disk" : nullptr;
+}
+
+bool MoveJob::lacks_space() const {
+    if (bytes_in_alarm_ < kMovedInAlarmBytesMax) return false;
+    const QueueEntry* const target = core_.topology.find_entry(target_in_alarm_);
+    return target && letters_.mover().alarm_at(*target).disk_is_full;
+}
+
+bool MoveJob::awaits_space() const {
+    return space_deadline_ && core_.now.monotonic < *space_deadline_;
 }
 
 bool MoveJob::is_waiting() const {
     if (is_stalled()) return false;
     if (has_examined_all_) return progress_->bytes_in_transit > 0;
+    if (awaits_space()) return true;
     // Throttled publishers resume at the same backlog, so neither side starves the other.
     return progress_->bytes_in_transit >= kMovingBytesMax || paging_.holds_up() ||
            core_.commits.unsynced_bytes() > core_.options.unsynced_bytes_max / 2;
 }
 
 std::optional<Milliseconds> MoveJob::deadline() const {
+    if (awaits_space()) return space_deadline_;
     if (progress_->bytes_in_transit == 0) return std::nullopt;
     return progress_->changed_at + kLeaderTimeout;
 }
@@ -95,7 +112,8 @@ bool MoveJob::is_stalled() const {
 
 /// A target's check for space may run the source, which may then begin a read of its own.
 bool MoveJob::must_pause(const Queue& queue) const {
-    return work_.is_over() || is_waiting() || find_obstacle() || queue.reading || queue.loading;
+    return work_.is_over() || is_waiting() || lacks_space() || find_obstacle() || queue.reading ||
+           queue.loading;
 }
 
 void MoveJob::leave_rest(const Queue& queue) {
@@ -206,7 +224,10 @@ bool MoveJob::move(Queue& queue, const QueuedMessage& entry) {
     ++moved_;
     if (!to.queue) return core_.settle(queue, taken.seq, message), true;
     core_.output.grown_bytes += copy->charge();
-    if (core_.alarm.disk_is_critical) bytes_in_alarm_ += copy->charge();
+    if (letters_.mover().alarm_at(*to.queue).disk_is_critical) {
+        bytes_in_alarm_ += copy->charge();
+        target_in_alarm_ = to.queue->uid;
+    }
     letters_.send(queue, taken, copy, *to.queue, progress_);
     return true;
 }

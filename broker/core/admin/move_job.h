@@ -37,6 +37,9 @@ private:
     bool must_pause(const Queue& queue) const;
     /// Returns true if the messages in transit have had no answer for too long.
     bool is_stalled() const;
+    /// Returns true if a full volume allows no more copies.
+    bool lacks_space() const;
+    bool awaits_space() const;
     /// Returns why the job must end early, or null.
     const char* find_obstacle() const;
     /// Counts the remaining messages as left, without examining them.
@@ -67,8 +70,11 @@ private:
     std::set<storage::PageId> searched_;
     TurnWork work_;
     const std::shared_ptr<MoveProgress> progress_ = std::make_shared<MoveProgress>();
-    /// The job has copied this much while a volume was nearly full.
+    /// The job has copied this much to nearly full volumes, most recently for this queue.
     std::uint64_t bytes_in_alarm_ = 0;
+    storage::QueueUid target_in_alarm_;
+    /// It is set while the job lacks space.
+    std::optional<Milliseconds> space_deadline_;
     std::uint64_t moved_ = 0;
     std::uint64_t left_ = 0;
     /// The first reason for which a message was left in the queue.

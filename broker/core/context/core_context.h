@@ -129,6 +129,7 @@ struct CoreContext {
     TurnWork client_work;
     /// The core allocates the messages that it creates from this pool.
     MessagePool pool;
+    AlarmState own_alarm;
     /// This combines the alarms of all nodes of the cluster.
     AlarmState alarm;
     CopyBudget copies;

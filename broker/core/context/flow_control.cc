@@ -76,8 +76,8 @@ void FlowControl::set(SessionState& session, ThrottleReason reason, bool on) {
 }
 
 void FlowControl::on_alarm(AlarmState alarm) {
-    if (alarm == own_alarm_) return;
-    own_alarm_ = alarm;
+    if (alarm == core_.own_alarm) return;
+    core_.own_alarm = alarm;
     spares_workers_ &= alarm.memory;
     if (!alarm.memory) worker_ceiling_bytes_ = 0;
     for (const auto& [id, peer] : peers_.all()) send_alarm(*peer);
@@ -85,9 +85,11 @@ void FlowControl::on_alarm(AlarmState alarm) {
 }
 
 void FlowControl::send_alarm(RemoteNode& peer) const {
-    tell(peer, PeerAlarm{own_alarm_.memory, own_alarm_.disk && !own_alarm_.disk_is_local});
-    if (own_alarm_.disk_is_critical && !own_alarm_.disk_is_local)
-        send_aside(peer, core_.pool, kDiskCritical, own_alarm_.disk_is_full ? "full" : "");
+    tell(
+        peer,
+        PeerAlarm{core_.own_alarm.memory, core_.own_alarm.disk && !core_.own_alarm.disk_is_local});
+    if (core_.own_alarm.disk_is_critical && !core_.own_alarm.disk_is_local)
+        send_aside(peer, core_.pool, kDiskCritical, core_.own_alarm.disk_is_full ? "full" : "");
 }
 
 bool FlowControl::take_alarm(RemoteNode& peer, const PeerItem& item) {
@@ -106,7 +108,7 @@ bool FlowControl::take_alarm(RemoteNode& peer, const PeerItem& item) {
 }
 
 void FlowControl::refresh() {
-    AlarmState alarm = own_alarm_;
+    AlarmState alarm = core_.own_alarm;
     for (const auto& [id, peer] : peers_.all()) {
         alarm.memory |= peer->alarm.memory;
         alarm.disk |= peer->alarm.disk;
@@ -114,7 +116,7 @@ void FlowControl::refresh() {
         alarm.disk_is_full |= peer->alarm.disk_is_full;
     }
     // Other nodes report only that they have an alarm, not whether it spares small publishers.
-    alarm.spares_small = own_alarm_.spares_small && alarm.memory == own_alarm_.memory;
+    alarm.spares_small = core_.own_alarm.spares_small && alarm.memory == core_.own_alarm.memory;
     for (const auto& [id, peer] : peers_.all()) {
         alarm.spares_small &= !peer->alarm.memory;
         alarm.spares_links &= !peer->alarm.memory;
@@ -144,7 +146,8 @@ void FlowControl::on_memory_short(std::uint64_t excess_bytes) {
     const bool workers_hold_alarm = !unacked.available() && excess_bytes <= unacked.used;
     // Without a store, ready jobs hold the alarm until their workers have finished them. These get
     // only their waiting publishes through, since a lasting exemption would admit producers too.
-    spares_workers_ = workers_hold_alarm || (!core_.commits.enabled() && own_alarm_.spares_small);
+    spares_workers_ =
+        workers_hold_alarm || (!core_.commits.enabled() && core_.own_alarm.spares_small);
     if (spares_workers_ && !core_.commits.enabled() && worker_ceiling_bytes_ == 0)
         worker_ceiling_bytes_ = message_bytes(core_) + kWorkerHeadroomBytes;
     if (spares_workers_) release_if_any();
@@ -156,8 +159,8 @@ void FlowControl::on_memory_short(std::uint64_t excess_bytes) {
 bool FlowControl::is_exempt(const SessionState& session) const {
     if (core_.alarm.disk) return false;
     if (core_.alarm.spares_links && session.mechanism == kDirectMechanism) return true;
-    return (spares_workers_ || message_bytes(core_) < worker_ceiling_bytes_) && own_alarm_.memory &&
-           bytes_in_work(session) > 0;
+    return (spares_workers_ || message_bytes(core_) < worker_ceiling_bytes_) &&
+           core_.own_alarm.memory && bytes_in_work(session) > 0;
 }
 
 /// A connection that consumes about as much as it publishes adds no memory, so it is not blocked.

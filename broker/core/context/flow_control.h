@@ -30,8 +30,6 @@ public:
     void set(SessionState& session, ThrottleReason reason, bool on);
 
     void on_alarm(AlarmState alarm);
-    /// Returns the alarm of this node alone.
-    AlarmState own_alarm() const { return own_alarm_; }
     /// Reports this node's alarm to another node.
     void send_alarm(RemoteNode& peer) const;
     /// Returns false, and does nothing, unless the item reports the alarm of that node.
@@ -92,7 +90,6 @@ private:
     CoreContext& core_;
     Sessions& sessions_;
     Peers& peers_;
-    AlarmState own_alarm_;
     /// The current alarm of this node or another one has begun at this monotonic time.
     Milliseconds alarm_since_{0};
     /// At the last check, the unacknowledged messages alone kept this node's memory alarm on.

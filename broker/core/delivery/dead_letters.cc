@@ -283,7 +283,7 @@ bool DeadLetters::lacks_disk(const Route& route, const Message& message, bool is
     if (!core_.copies.is_used_up()) return false;
     Route stored = route;
     std::erase_if(stored.elsewhere, [this](const QueueEntry* one) {
-        return !one->replicated && !mover_.is_disk_critical_at(one->home);
+        return !one->replicated && (one->here || !mover_.alarm_at(*one).disk_is_critical);
     });
     const QueueEntry* const target = core_.copies.holds_back(stored, message, is_urgent);
     if (target && next_disk_warning_ <= core_.now.monotonic) {

@@ -21,8 +21,8 @@ public:
     virtual bool has_room_in_transit(const Queue& from) const = 0;
     /// Returns true if the queue is not replicated, and its node cannot be reached.
     virtual bool is_down(const QueueEntry& target) const = 0;
-    /// Returns true if the volume of that node is nearly full.
-    virtual bool is_disk_critical_at(cluster::NodeId peer) const = 0;
+    /// Returns the combined alarms of the nodes that store the queue.
+    virtual AlarmState alarm_at(const QueueEntry& target) const = 0;
 
 protected:
     ~MessageMover() = default;

@@ -53,9 +53,11 @@ bool RemoteMover::is_down(const QueueEntry& target) const {
     return !target.here && !target.replicated && !peers_.reachable_home(target);
 }
 
-bool RemoteMover::is_disk_critical_at(cluster::NodeId peer) const {
-    const RemoteNode* const node = peers_.reachable(peer);
-    return node && node->alarm.disk_is_critical;
+AlarmState RemoteMover::alarm_at(const QueueEntry& target) const {
+    if (target.replicated) return core_.alarm;
+    if (target.here) return core_.own_alarm;
+    const RemoteNode* const node = peers_.reachable(target.home);
+    return node ? node->alarm : AlarmState{};
 }
 
 void RemoteMover::move_to(cluster::NodeId node, RemoteMove move) {

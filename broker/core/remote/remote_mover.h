@@ -31,7 +31,7 @@ public:
         RemoteMoves moves, const Queue& from, storage::Seq seq, const MessagePtr& message) override;
     bool has_room_in_transit(const Queue& from) const override;
     bool is_down(const QueueEntry& target) const override;
-    bool is_disk_critical_at(cluster::NodeId peer) const override;
+    AlarmState alarm_at(const QueueEntry& target) const override;
     void send_moves(RemoteNode& peer);
     /// Redirects the shard's moves after its leader has changed. The previous leader may reject a
     /// pending move only because it has lost the shard.

@@ -326,6 +326,20 @@ TEST_P(QueueOperations, AFullVolumeEndsALongMoveButNotADrop) {
     EXPECT_EQ(move("from", To::nowhere).count, reply.left);
 }
 
+TEST_P(QueueOperations, AMoveGoesOnIfAFullVolumeGetsSpaceSoon) {
+    declare("from");
+    declare("to");
+    fill("from", 200, 100'000);
+    broker_.core().on_alarm(
+        {.disk = true, .disk_is_critical = true, .disk_is_full = true}, broker_.clock().now());
+    broker_.begin(MoveMessages{.vhost = "/", .queue = "from", .target = "to"});
+    broker_.advance(Milliseconds{2000});
+    EXPECT_GT(ready("from"), 100u);
+    broker_.core().on_alarm({}, broker_.clock().now());
+    broker_.advance(Milliseconds{3000});
+    EXPECT_EQ(ready("to"), 200u);
+}
+
 TEST_P(QueueOperations, AMoveMakesNoFullQueueDropItsHead) {
     declare("small", amqp::Table().add_long("x-max-length", 2));
     declare("q");

@@ -272,6 +272,28 @@ TEST_P(LargeRemoteLoss, AMoveWaitsForItsTargetAndEndsIfThatDoesNotReply) {
     EXPECT_EQ(cluster.node(1).queue("target").messages_ready, 60 - stayed);
 }
 
+TEST_P(LargeRemoteLoss, OnlyTheFullVolumeOfItsTargetEndsAMove) {
+    SimClient& home = cluster.client(0);
+    cluster.client(1).declare_queue(1, "away");
+    declare(home, "first", {});
+    declare(home, "second", {});
+    for (int i = 0; i < 120; ++i) home.publish(1, "", "first", Bytes(100'000, 'x'));
+    cluster.run();
+    cluster.node(1).core().on_alarm(
+        {.disk = true, .disk_is_critical = true, .disk_is_full = true},
+        cluster.node(1).clock().now());
+    cluster.run();
+    const auto move = [this](std::size_t node, const char* from, const char* to) {
+        return cluster.node(node).administer(
+            MoveMessages{.vhost = "/", .queue = from, .target = to});
+    };
+    EXPECT_EQ(move(0, "first", "second").count, 120u);
+    const AdminReply cut_short = move(0, "second", "away");
+    EXPECT_TRUE(cut_short.text.ends_with("low on disk")) << cut_short.text;
+    EXPECT_EQ(move(0, "second", "away").count, cut_short.left);
+    EXPECT_EQ(move(1, "away", "first").count, 120u);
+}
+
 TEST_P(LargeRemoteLoss, APurgeSparesAStoredMessageThatIsBeingMoved) {
     SimClient& home = cluster.client(0);
     cluster.client(1).declare_queue(1, "target");

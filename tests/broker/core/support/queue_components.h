@@ -51,7 +51,7 @@ private:
     void on_stream_due(Queue&) override {}
     bool move(RemoteMoves, const Queue&, storage::Seq, const MessagePtr&) override { return false; }
     bool has_room_in_transit(const Queue&) const override { return true; }
-    bool is_disk_critical_at(cluster::NodeId) const override { return false; }
+    AlarmState alarm_at(const QueueEntry&) const override { return {}; }
     bool is_down(const QueueEntry&) const override { return false; }
 };
 
