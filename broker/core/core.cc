@@ -358,13 +358,13 @@ std::optional<Milliseconds> CoreState::next_deadline() const {
     consider(flow_control_.next_deadline());
     consider(sampler_.next());
     consider(logins_.next_deadline());
+    consider(operations_.next_deadline());
     if (sessions_.has_parked_closes()) {
         consider(sessions_.skipped_close_check());
         consider(leader_wait_.next_close_deadline());
     }
     if (core_.clustered()) {
         consider(changes_.next_deadline());
-        consider(operations_.next_deadline());
         consider(confirms_.next_deadline());
         consider(silent_nodes_.next_deadline());
         consider(replication_.next_deadline());

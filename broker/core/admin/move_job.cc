@@ -28,6 +28,15 @@ const QueuedMessage* find_resident(const Queue& queue, Seq seq) {
     return entry && entry->seq == seq ? entry : nullptr;
 }
 
+/// `alarm` is that of the target's nodes. A copy that is not stored needs the disk only to be paged
+/// out, which cannot wait if memory is short.
+bool takes_scarce_space(AlarmState alarm, QueueEntry& target, const Message& copy) {
+    if (!alarm.disk_is_critical) return false;
+    Route route;
+    route.add(target);
+    return alarm.memory || (target.persistent && (copy.persistent() || route.keeps_all()));
+}
+
 }  // namespace
 
 MoveJob::MoveJob(
@@ -224,7 +233,7 @@ bool MoveJob::move(Queue& queue, const QueuedMessage& entry) {
     ++moved_;
     if (!to.queue) return core_.settle(queue, taken.seq, message), true;
     core_.output.grown_bytes += copy->charge();
-    if (letters_.mover().alarm_at(*to.queue).disk_is_critical) {
+    if (takes_scarce_space(letters_.mover().alarm_at(*to.queue), *to.queue, *copy)) {
         bytes_in_alarm_ += copy->charge();
         target_in_alarm_ = to.queue->uid;
     }

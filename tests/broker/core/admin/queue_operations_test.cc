@@ -333,11 +333,26 @@ TEST_P(QueueOperations, AMoveGoesOnIfAFullVolumeGetsSpaceSoon) {
     broker_.core().on_alarm(
         {.disk = true, .disk_is_critical = true, .disk_is_full = true}, broker_.clock().now());
     broker_.begin(MoveMessages{.vhost = "/", .queue = "from", .target = "to"});
-    broker_.advance(Milliseconds{2000});
+    broker_.advance(Milliseconds{2500});
     EXPECT_GT(ready("from"), 100u);
     broker_.core().on_alarm({}, broker_.clock().now());
+    const Milliseconds now = broker_.clock().now().monotonic;
+    EXPECT_LT(broker_.core().next_deadline().value_or(Milliseconds::max()), now + Milliseconds{900})
+        << "an idle node wakes up for the move";
     broker_.advance(Milliseconds{3000});
     EXPECT_EQ(ready("to"), 200u);
+}
+
+TEST_P(QueueOperations, AFullVolumeEndsAMoveOfTransientMessagesOnlyIfMemoryIsShort) {
+    declare("from");
+    declare("to");
+    fill("from", 200, 100'000, false);
+    AlarmState alarm{.disk = true, .disk_is_critical = true, .disk_is_full = true};
+    broker_.core().on_alarm(alarm, broker_.clock().now());
+    EXPECT_EQ(move("from", To::queue, "to").count, 200u);
+    alarm.memory = true;
+    broker_.core().on_alarm(alarm, broker_.clock().now());
+    EXPECT_EQ(move("to", To::queue, "from").outcome, AdminOutcome::unavailable);
 }
 
 TEST_P(QueueOperations, AMoveMakesNoFullQueueDropItsHead) {
