@@ -32,6 +32,13 @@ struct AlarmState {
     bool disk_is_full = false;
 
     bool any() const { return memory || disk; }
+    /// Adds the shortages of another node.
+    void add(AlarmState other) {
+        memory |= other.memory;
+        disk |= other.disk;
+        disk_is_critical |= other.disk_is_critical;
+        disk_is_full |= other.disk_is_full;
+    }
 
     bool operator==(const AlarmState&) const = default;
 };

@@ -109,12 +109,7 @@ bool FlowControl::take_alarm(RemoteNode& peer, const PeerItem& item) {
 
 void FlowControl::refresh() {
     AlarmState alarm = core_.own_alarm;
-    for (const auto& [id, peer] : peers_.all()) {
-        alarm.memory |= peer->alarm.memory;
-        alarm.disk |= peer->alarm.disk;
-        alarm.disk_is_critical |= peer->alarm.disk_is_critical;
-        alarm.disk_is_full |= peer->alarm.disk_is_full;
-    }
+    for (const auto& [id, peer] : peers_.all()) alarm.add(peer->alarm);
     // Other nodes report only that they have an alarm, not whether it spares small publishers.
     alarm.spares_small = core_.own_alarm.spares_small && alarm.memory == core_.own_alarm.memory;
     for (const auto& [id, peer] : peers_.all()) {

@@ -54,10 +54,18 @@ bool RemoteMover::is_down(const QueueEntry& target) const {
 }
 
 AlarmState RemoteMover::alarm_at(const QueueEntry& target) const {
-    if (target.replicated) return core_.alarm;
-    if (target.here) return core_.own_alarm;
-    const RemoteNode* const node = peers_.reachable(target.home);
-    return node ? node->alarm : AlarmState{};
+    if (!target.replicated) return alarm_of(target.here ? core_.node.id : target.home);
+    if (!target.shard) return core_.alarm;
+    AlarmState all;
+    for (const ShardPlace::Member& member : target.shard->members)
+        if (target.shard->has(member.id)) all.add(alarm_of(member.id));
+    return all;
+}
+
+AlarmState RemoteMover::alarm_of(cluster::NodeId node) const {
+    if (node == core_.node.id) return core_.own_alarm;
+    const RemoteNode* const peer = peers_.reachable(node);
+    return peer ? peer->alarm : AlarmState{};
 }
 
 void RemoteMover::move_to(cluster::NodeId node, RemoteMove move) {

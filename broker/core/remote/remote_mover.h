@@ -50,6 +50,7 @@ public:
     std::map<storage::QueueUid, SeqSet> unsettled_originals() const;
 
 private:
+    AlarmState alarm_of(cluster::NodeId node) const;
     void move_to(cluster::NodeId node, RemoteMove move);
     void send_move(RemoteNode& peer, RemoteMove move);
     void keep_move(RemoteNode& peer, RemoteMove move);

@@ -170,6 +170,20 @@ class FullDisk(VolumeCase):
         self.ctl("purge_queue", "q")
         await_true(lambda: table_bytes() < 10_000_000, self.broker.log_text)
 
+    def test_a_long_move_fails_and_finishes_when_there_is_space(self):
+        file_faults.publish(self.broker, [], "target")
+        self.publish(1_200)
+        self.volume.fill()
+        self.broker.await_log("disk alarm set")
+        move = ("move_messages", self.name, "target")
+        failed = file_faults.ctl(self.volume.directory, "-t", "30", *move)
+        self.assertEqual(69, failed.returncode, failed.stderr)
+        self.assertIn("low on disk", failed.stderr)
+        self.volume.free()
+        self.ctl(*move)
+        listing = self.ctl("-q", "list_queues", "name", "messages").splitlines()
+        self.assertIn("target\t1200", listing)
+
     def limit_queue(self, limit):
         self.ctl("set_policy", "limit", "^q$", json.dumps(
             {**limit, "dead-letter-exchange": "", "dead-letter-routing-key": "dead"}))

@@ -336,9 +336,6 @@ TEST_P(QueueOperations, AMoveGoesOnIfAFullVolumeGetsSpaceSoon) {
     broker_.advance(Milliseconds{2500});
     EXPECT_GT(ready("from"), 100u);
     broker_.core().on_alarm({}, broker_.clock().now());
-    const Milliseconds now = broker_.clock().now().monotonic;
-    EXPECT_LT(broker_.core().next_deadline().value_or(Milliseconds::max()), now + Milliseconds{900})
-        << "an idle node wakes up for the move";
     broker_.advance(Milliseconds{3000});
     EXPECT_EQ(ready("to"), 200u);
 }

@@ -294,6 +294,41 @@ TEST_P(LargeRemoteLoss, OnlyTheFullVolumeOfItsTargetEndsAMove) {
     EXPECT_EQ(move(1, "away", "first").count, 120u);
 }
 
+TEST_P(LargeRemoteLoss, OnlyTheReplicasOfItsTargetEndAMoveWithTheirFullVolumes) {
+    SimClusterOptions four = replicating_options();
+    four.nodes = 4;
+    four.without_shards = 1;
+    four.exact_timers = false;
+    SimCluster nodes(four);
+    SimClient& client = nodes.client(0);
+    declare(client, "first", {});
+    declare(client, "second", {});
+    for (int i = 0; i < 120; ++i) client.publish(1, "", "first", Bytes(100'000, 'x'));
+    nodes.advance(Milliseconds{200});
+    const Topology& topology = nodes.node(0).core().topology();
+    const ShardPlace& shard = *topology.find_vhost("/")->find_queue("second")->shard;
+    ASSERT_EQ(shard.staying_replicas(), 3u);
+    const auto fill_volumes = [&](bool of_replicas) {
+        for (std::size_t node = 1; node < 4; ++node) {
+            if (shard.has(cluster::NodeId(node + 1)) != of_replicas) continue;
+            nodes.node(node).core().on_alarm(
+                {.disk = true, .disk_is_critical = true, .disk_is_full = true},
+                nodes.node(node).clock().now());
+        }
+        nodes.advance(Milliseconds{50});
+    };
+    const auto move = [&](const char* from, const char* to) {
+        nodes.node(0).begin(MoveMessages{.vhost = "/", .queue = from, .target = to});
+        nodes.advance(Milliseconds{4000});
+        return nodes.node(0).queue(from).messages_ready;
+    };
+    fill_volumes(false);
+    ASSERT_TRUE(nodes.node(0).core().is_any_volume_full());
+    EXPECT_EQ(move("first", "second"), 0u);
+    fill_volumes(true);
+    EXPECT_GT(move("second", "first"), 0u);
+}
+
 TEST_P(LargeRemoteLoss, APurgeSparesAStoredMessageThatIsBeingMoved) {
     SimClient& home = cluster.client(0);
     cluster.client(1).declare_queue(1, "target");
