@@ -213,7 +213,8 @@ class OwnQueueName(unittest.TestCase):
         define(old, central.uri)
         old.set("shovel", "s", {"src-uri": central.uri, "src-exchange": "amq.fanout",
                                 "dest-uri": "amqp://127.0.0.1:1", "dest-queue": "q"})
-        # The earlier shovel goes on for a moment after the status has changed.
+        # A shovel that is deleted before it has started cleans nothing up.
+        eventually(lambda: "last_error" in old.do("GET", "/shovels")[0])
         eventually(lambda: not central.do("GET", "/consumers"))
         broadcast(central, 3)
         opened = central.broker.log_text().count("opens vhost")
