@@ -10,19 +10,24 @@ constexpr std::uint64_t kBallastPieceBytes = std::uint64_t{1} << 20;
 
 bool DiskRoom::is_full() const { return ballast_.is_used() || journal_waits_ || chunks_wait_ > 0; }
 
-std::uint64_t DiskRoom::spare_bytes() const {
+std::uint64_t DiskRoom::usable_bytes() const {
     if (journal_waits_ || chunks_wait_ > 0) return 0;
     const Result<std::uint64_t> free = store_.fs.free_bytes(store_.options.dir);
     // A volume without a size reports no free space, and so never gets a ballast.
     if (free.has_error() || (*free == 0 && ballast_.size() == 0 && !ballast_.is_used()))
         return UINT64_MAX;
+    // A quota does not show in the free space, but keeps the ballast from growing again.
+    const bool has_quota = ballast_.is_used() && *free > 2 * ballast_.wanted_size();
+    return (has_quota ? 0 : *free) + ballast_.size();
+}
+
+std::uint64_t DiskRoom::spare_bytes() const {
+    const std::uint64_t usable = usable_bytes();
+    if (usable == UINT64_MAX) return usable;
     // The next segment and the next retirement may each take a segment at once.
     const std::uint64_t kept =
         std::min(ballast_.wanted_size() / 4 * 3, 3 * store_.options.segment_bytes);
-    // A quota does not show in the free space, but keeps the ballast from growing again.
-    const bool has_quota = ballast_.is_used() && *free > 2 * ballast_.wanted_size();
-    const std::uint64_t all = (has_quota ? 0 : *free) + ballast_.size();
-    return all - std::min(all, kept);
+    return usable - std::min(usable, kept);
 }
 
 bool DiskRoom::make_room_for_journal() {

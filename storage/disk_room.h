@@ -19,7 +19,8 @@ public:
         : store_(store), ballast_(ballast), on_released_(std::move(on_released)) {}
 
     bool is_full() const;
-    /// See DurableStore::spare_bytes().
+    // DurableStore describes these two.
+    std::uint64_t usable_bytes() const;
     std::uint64_t spare_bytes() const;
     bool journal_waits() const { return journal_waits_; }
     /// Returns whether the journal should try again. It may have all of the ballast, because

@@ -168,6 +168,8 @@ public:
 
     /// The disk is full: nothing should come in but what makes room. Any thread.
     virtual bool is_full() const { return false; }
+    /// Returns how much the store can grow if it uses up its ballast. Any thread may call it.
+    virtual std::uint64_t usable_bytes() const { return UINT64_MAX; }
     /// Returns how much the store can grow before it takes the space that acks, purges and a start
     /// need. Any thread may call it.
     virtual std::uint64_t spare_bytes() const { return UINT64_MAX; }

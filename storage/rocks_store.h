@@ -44,6 +44,7 @@ public:
     void take_page(PageId id) override { scratch_.take(id); }
     void drop_page(PageId id) override { scratch_.drop(id); }
     bool is_full() const override { return room_.is_full(); }
+    std::uint64_t usable_bytes() const override { return room_.usable_bytes(); }
     std::uint64_t spare_bytes() const override { return room_.spare_bytes(); }
     bool release_reserve() override;
     void free_space() override;

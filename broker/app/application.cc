@@ -128,6 +128,7 @@ void Application::make_watch() {
     hooks.store_lacks_spare = [this] {
         return node_.store && node_.store->spare_bytes() < node_.budgets.unsynced_bytes_max;
     };
+    hooks.store_usable_bytes = [this] { return node_.store->usable_bytes(); };
     WatchLimits limits{
         config.memory_limit_bytes,
         config.disk_free_limit_bytes,

@@ -71,6 +71,10 @@ void ResourceWatch::check() {
     count_own_memory();
     AlarmState alarm = check_disk();
     alarm.disk_is_full = alarm.disk && hooks_.store_lacks_spare && hooks_.store_lacks_spare();
+    // Each change is sent to the other nodes, so the figure is coarse.
+    constexpr std::uint64_t kStepBytes = std::uint64_t{1} << 20;
+    if (alarm.disk_is_full)
+        alarm.disk_usable_bytes = hooks_.store_usable_bytes() / kStepBytes * kStepBytes;
     alarm.memory = memory_is_short();
     alarm.spares_small = alarm.memory && spares_small();
     alarm.spares_links = alarm.memory && spares_links();

@@ -50,6 +50,8 @@ public:
         std::function<void()> before_check = nullptr;
         /// Returns true if what other nodes have sent may exceed the spare space; may be empty.
         std::function<bool()> store_lacks_spare = nullptr;
+        /// Returns DurableStore::usable_bytes(). It must be set if `store_lacks_spare` is.
+        std::function<std::uint64_t()> store_usable_bytes = nullptr;
         /// Returns the disk space that waiting links use; may be empty.
         std::function<std::uint64_t()> spilled_bytes = nullptr;
     };

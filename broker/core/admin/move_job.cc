@@ -17,8 +17,8 @@ namespace {
 
 constexpr const char* kGone = "some are not in the queue any more";
 constexpr std::uint64_t kMovingBytesMax = 2 * 1024 * 1024;
-/// A copy takes its space long before its original frees any. So a full volume stops a move that has
-/// copied this much to nearly full volumes.
+/// A copy takes its space long before its original frees any. So if the rest of a move does not fit
+/// on a full volume, the move stops when it has copied this much to nearly full volumes.
 constexpr std::uint64_t kMovedInAlarmBytesMax = 8 * 1024 * 1024;
 /// The move fails unless there is space after this time, in which each node measures its volume.
 constexpr Milliseconds kSpaceWait{3000};
@@ -35,6 +35,15 @@ bool takes_scarce_space(AlarmState alarm, QueueEntry& target, const Message& cop
     Route route;
     route.add(target);
     return alarm.memory || (target.persistent && (copy.persistent() || route.keeps_all()));
+}
+
+/// Returns the size of the copies that fit on the target's full volume, whose alarm is `alarm`.
+std::uint64_t room_for_copies(AlarmState alarm, const QueueEntry& target) {
+    // The store takes space in large pieces.
+    constexpr std::uint64_t kMarginBytes = 4 * 1024 * 1024;
+    const std::uint64_t room = std::max(alarm.disk_usable_bytes, kMarginBytes) - kMarginBytes;
+    // A replica writes each copy twice, and needs more space while it moves them to its tables.
+    return target.replicated ? room / 5 * 2 : room;
 }
 
 }  // namespace
@@ -61,13 +70,14 @@ bool MoveJob::step(Queue& queue) {
         const QueueEntry* const target = core_.topology.find_entry(*progress_->rejecting.begin());
         leave(target ? fmt::format("queue '{}' is full", target->name) : "a target was deleted");
     }
+    limit_copies(queue);
     if (!lacks_space())
         space_deadline_.reset();
     else if (!space_deadline_)
         space_deadline_ = core_.now.monotonic + kSpaceWait;
     if (const char* const obstacle = has_examined_all_ ? nullptr : find_obstacle()) {
         failure_ = obstacle;
-        leave_rest(queue);
+        left_ = count_rest(queue);
         has_examined_all_ = true;
     }
     if (is_stalled()) {
@@ -90,10 +100,26 @@ const char* MoveJob::find_obstacle() const {
     return space_deadline_ && !awaits_space() ? "a node is low on disk" : nullptr;
 }
 
-bool MoveJob::lacks_space() const {
-    if (bytes_in_alarm_ < kMovedInAlarmBytesMax) return false;
+const QueueEntry* MoveJob::find_full_target() const {
+    if (bytes_in_alarm_ == 0) return nullptr;
     const QueueEntry* const target = core_.topology.find_entry(target_in_alarm_);
-    return target && letters_.mover().alarm_at(*target).disk_is_full;
+    return target && letters_.mover().alarm_at(*target).disk_is_full ? target : nullptr;
+}
+
+/// The job decides only once, because later measurements of the volume lag behind its copies.
+void MoveJob::limit_copies(const Queue& queue) {
+    const QueueEntry* const target = bytes_in_alarm_max_ ? nullptr : find_full_target();
+    if (!target) return;
+    const std::uint64_t room = room_for_copies(letters_.mover().alarm_at(*target), *target);
+    const std::uint64_t average =
+        queue.order.ready_bytes() / std::max<std::uint64_t>(queue.order.ready(), 1);
+    const bool fits = count_rest(queue) * average <= room;
+    bytes_in_alarm_max_ = std::max(kMovedInAlarmBytesMax, fits ? bytes_in_alarm_ + room : 0);
+}
+
+bool MoveJob::lacks_space() const {
+    return bytes_in_alarm_ >= bytes_in_alarm_max_.value_or(kMovedInAlarmBytesMax) &&
+           find_full_target();
 }
 
 bool MoveJob::awaits_space() const {
@@ -125,9 +151,9 @@ bool MoveJob::must_pause(const Queue& queue) const {
            queue.loading;
 }
 
-void MoveJob::leave_rest(const Queue& queue) {
-    left_ = request_.positions.empty() ? std::min(request_.count - moved_, queue.order.ready())
-                                       : request_.positions.size() - moved_;
+std::uint64_t MoveJob::count_rest(const Queue& queue) const {
+    return request_.positions.empty() ? std::min(request_.count - moved_, queue.order.ready())
+                                      : request_.positions.size() - moved_;
 }
 
 bool MoveJob::step_in_order(Queue& queue) {
@@ -139,7 +165,10 @@ bool MoveJob::step_in_order(Queue& queue) {
         const AbsentPart* const unread = scan_.unread_before(seq);
         if (!unread && seq == end_) return true;
         // The remaining messages have the same target, and would be left too.
-        if (left_ > 0 && request_.to == MoveMessages::To::queue) return leave_rest(queue), true;
+        if (left_ > 0 && request_.to == MoveMessages::To::queue) {
+            left_ = count_rest(queue);
+            return true;
+        }
         if (unread) {
             // Messages that are paged in and then left would fill the memory.
             left_ > 0 ? scan_.begin_read(queue, *unread) : load(queue, *unread);
@@ -236,6 +265,7 @@ bool MoveJob::move(Queue& queue, const QueuedMessage& entry) {
     if (takes_scarce_space(letters_.mover().alarm_at(*to.queue), *to.queue, *copy)) {
         bytes_in_alarm_ += copy->charge();
         target_in_alarm_ = to.queue->uid;
+        limit_copies(queue);
     }
     letters_.send(queue, taken, copy, *to.queue, progress_);
     return true;

@@ -37,13 +37,17 @@ private:
     bool must_pause(const Queue& queue) const;
     /// Returns true if the messages in transit have had no answer for too long.
     bool is_stalled() const;
+    /// Returns `target_in_alarm_` if its volume is full, and null otherwise.
+    const QueueEntry* find_full_target() const;
+    /// Sets `bytes_in_alarm_max_` when the target's volume is first seen to be full.
+    void limit_copies(const Queue& queue);
     /// Returns true if a full volume allows no more copies.
     bool lacks_space() const;
     bool awaits_space() const;
     /// Returns why the job must end early, or null.
     const char* find_obstacle() const;
-    /// Counts the remaining messages as left, without examining them.
-    void leave_rest(const Queue& queue);
+    /// Returns how many of the selected messages have not been moved.
+    std::uint64_t count_rest(const Queue& queue) const;
     /// Loads the part from the store or the scratch file.
     void load(Queue& queue, const AbsentPart& part);
     /// Loads those messages of a page that are to be moved. Returns false if no page that has not
@@ -73,6 +77,7 @@ private:
     /// The job has copied this much to nearly full volumes, most recently for this queue.
     std::uint64_t bytes_in_alarm_ = 0;
     storage::QueueUid target_in_alarm_;
+    std::optional<std::uint64_t> bytes_in_alarm_max_;
     /// It is set while the job lacks space.
     std::optional<Milliseconds> space_deadline_;
     std::uint64_t moved_ = 0;

@@ -30,6 +30,8 @@ struct AlarmState {
     bool disk_is_critical = false;
     /// The volume has room only for acks and purges. See CopyBudget.
     bool disk_is_full = false;
+    /// A full volume can take this much more, if its store uses up the ballast.
+    std::uint64_t disk_usable_bytes = 0;
 
     bool any() const { return memory || disk; }
     /// Adds the shortages of another node.

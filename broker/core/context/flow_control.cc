@@ -2,6 +2,7 @@
 
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
+#include "protocol/base/parse_number.h"
 
 #include <algorithm>
 
@@ -85,11 +86,11 @@ void FlowControl::on_alarm(AlarmState alarm) {
 }
 
 void FlowControl::send_alarm(RemoteNode& peer) const {
-    tell(
-        peer,
-        PeerAlarm{core_.own_alarm.memory, core_.own_alarm.disk && !core_.own_alarm.disk_is_local});
-    if (core_.own_alarm.disk_is_critical && !core_.own_alarm.disk_is_local)
-        send_aside(peer, core_.pool, kDiskCritical, core_.own_alarm.disk_is_full ? "full" : "");
+    const AlarmState& own = core_.own_alarm;
+    tell(peer, PeerAlarm{own.memory, own.disk && !own.disk_is_local});
+    if (!own.disk_is_critical || own.disk_is_local) return;
+    Bytes usable = own.disk_is_full ? std::to_string(own.disk_usable_bytes) : "";
+    send_aside(peer, core_.pool, kDiskCritical, std::move(usable));
 }
 
 bool FlowControl::take_alarm(RemoteNode& peer, const PeerItem& item) {
@@ -98,7 +99,8 @@ bool FlowControl::take_alarm(RemoteNode& peer, const PeerItem& item) {
         peer.alarm = {alarm->memory, alarm->disk};
     } else if (aside && aside->name == kDiskCritical) {
         peer.alarm.disk_is_critical = true;
-        peer.alarm.disk_is_full = aside->vhost == "full";
+        peer.alarm.disk_is_full = !aside->vhost.empty();
+        peer.alarm.disk_usable_bytes = parse_number<std::uint64_t>(aside->vhost).value_or(0);
         core_.copies.limit_for_peer(peer.alarm);
     } else {
         return false;

@@ -21,7 +21,8 @@ public:
     virtual bool has_room_in_transit(const Queue& from) const = 0;
     /// Returns true if the queue is not replicated, and its node cannot be reached.
     virtual bool is_down(const QueueEntry& target) const = 0;
-    /// Returns the combined alarms of the nodes that store the queue.
+    /// Returns the alarm of the node whose disk space limits the queue. Of its replicas, that is
+    /// the fullest one that a majority needs.
     virtual AlarmState alarm_at(const QueueEntry& target) const = 0;
 
 protected:

@@ -9,6 +9,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <tuple>
 
 namespace lvt::broker {
 
@@ -55,11 +56,18 @@ bool RemoteMover::is_down(const QueueEntry& target) const {
 
 AlarmState RemoteMover::alarm_at(const QueueEntry& target) const {
     if (!target.replicated) return alarm_of(target.here ? core_.node.id : target.home);
-    if (!target.shard) return core_.alarm;
-    AlarmState all;
-    for (const ShardPlace::Member& member : target.shard->members)
-        if (target.shard->has(member.id)) all.add(alarm_of(member.id));
-    return all;
+    if (!target.shard || !core_.alarm.disk_is_critical) return core_.alarm;
+    std::vector<AlarmState> alarms;
+    for (const ShardPlace::Member& member : target.shard->members) {
+        const bool is_up = member.id == core_.node.id || peers_.reachable(member.id);
+        if (is_up && member.votes && target.shard->has(member.id))
+            alarms.push_back(alarm_of(member.id));
+    }
+    if (alarms.empty()) return {};
+    std::ranges::sort(alarms, std::greater{}, [](const AlarmState& alarm) {
+        return std::tuple(!alarm.disk_is_critical, !alarm.disk_is_full, alarm.disk_usable_bytes);
+    });
+    return alarms[std::min(target.shard->voters() / 2, alarms.size() - 1)];
 }
 
 AlarmState RemoteMover::alarm_of(cluster::NodeId node) const {

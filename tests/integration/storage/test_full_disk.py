@@ -74,6 +74,25 @@ class VolumeWithoutSize(VolumeCase):
         self.assert_work_continues(self.start_worker("work", "dead", bytes(2_000_000)))
 
 
+class LargeBallast(VolumeCase):
+    size = "400m"
+    settings = ("disk_free_limit.absolute=1MB", "store.ballast_size=32MB")
+
+    def test_a_move_that_fits_into_the_ballast_finishes(self):
+        count = 18_000_000 // file_faults.BODY_BYTES
+        file_faults.publish(self.broker, [], "target")
+        file_faults.publish(self.broker, range(count))
+        ballast = self.volume.directory / "ballast"
+        await_true(lambda: ballast.stat().st_size >= 32_000_000, self.broker.log_text)
+        self.volume.fill()
+        self.broker.await_log("disk alarm set")
+        moved = file_faults.ctl(self.volume.directory, "-t", "30", "move_messages", "q", "target")
+        self.assertEqual(0, moved.returncode, moved.stderr)
+        numbers = []
+        file_faults.take_all(self.broker, numbers, "target")
+        self.assertEqual(list(range(count)), numbers)
+
+
 class FullDisk(VolumeCase):
     def publish(self, count):
         raw = raw_amqp.RawConnection(self.broker.host_port)

@@ -326,6 +326,23 @@ TEST_P(QueueOperations, AFullVolumeEndsALongMoveButNotADrop) {
     EXPECT_EQ(move("from", To::nowhere).count, reply.left);
 }
 
+TEST_P(QueueOperations, AMoveThatFitsOnAFullVolumeFinishes) {
+    declare("from");
+    declare("to");
+    fill("from", 200, 100'000);
+    AlarmState alarm{.disk = true, .disk_is_critical = true, .disk_is_full = true};
+    alarm.disk_usable_bytes = 25'000'000;
+    broker_.core().on_alarm(alarm, broker_.clock().now());
+    EXPECT_EQ(move("from", To::queue, "to").count, 200u);
+    alarm.disk_usable_bytes = 20'000'000;
+    broker_.core().on_alarm(alarm, broker_.clock().now());
+    const AdminReply part = broker_.administer(
+        MoveMessages{.vhost = "/", .queue = "to", .count = 150, .target = "from"});
+    EXPECT_EQ(part.count, 150u) << "only the selected messages must fit";
+    EXPECT_EQ(move("to", To::queue, "from").count, 50u);
+    EXPECT_GT(move("from", To::queue, "to").left, 100u);
+}
+
 TEST_P(QueueOperations, AMoveGoesOnIfAFullVolumeGetsSpaceSoon) {
     declare("from");
     declare("to");

@@ -294,7 +294,7 @@ TEST_P(LargeRemoteLoss, OnlyTheFullVolumeOfItsTargetEndsAMove) {
     EXPECT_EQ(move(1, "away", "first").count, 120u);
 }
 
-TEST_P(LargeRemoteLoss, OnlyTheReplicasOfItsTargetEndAMoveWithTheirFullVolumes) {
+TEST_P(LargeRemoteLoss, AMoveNeedsSpaceOnAMajorityOfItsTargetsReplicas) {
     SimClusterOptions four = replicating_options();
     four.nodes = 4;
     four.without_shards = 1;
@@ -308,13 +308,19 @@ TEST_P(LargeRemoteLoss, OnlyTheReplicasOfItsTargetEndAMoveWithTheirFullVolumes) 
     const Topology& topology = nodes.node(0).core().topology();
     const ShardPlace& shard = *topology.find_vhost("/")->find_queue("second")->shard;
     ASSERT_EQ(shard.staying_replicas(), 3u);
-    const auto fill_volumes = [&](bool of_replicas) {
-        for (std::size_t node = 1; node < 4; ++node) {
-            if (shard.has(cluster::NodeId(node + 1)) != of_replicas) continue;
-            nodes.node(node).core().on_alarm(
-                {.disk = true, .disk_is_critical = true, .disk_is_full = true},
-                nodes.node(node).clock().now());
-        }
+    std::vector<std::size_t> followers;
+    std::size_t outsider = 0;
+    for (std::size_t node = 1; node < 4; ++node) {
+        if (shard.has(cluster::NodeId(node + 1)))
+            followers.push_back(node);
+        else
+            outsider = node;
+    }
+    ASSERT_EQ(followers.size(), 2u);
+    const auto fill_volume = [&](std::size_t node, std::uint64_t usable_bytes) {
+        AlarmState alarm{.disk = true, .disk_is_critical = true, .disk_is_full = true};
+        alarm.disk_usable_bytes = usable_bytes;
+        nodes.node(node).core().on_alarm(alarm, nodes.node(node).clock().now());
         nodes.advance(Milliseconds{50});
     };
     const auto move = [&](const char* from, const char* to) {
@@ -322,11 +328,14 @@ TEST_P(LargeRemoteLoss, OnlyTheReplicasOfItsTargetEndAMoveWithTheirFullVolumes) 
         nodes.advance(Milliseconds{4000});
         return nodes.node(0).queue(from).messages_ready;
     };
-    fill_volumes(false);
+    fill_volume(outsider, 0);
+    fill_volume(followers[0], 0);
     ASSERT_TRUE(nodes.node(0).core().is_any_volume_full());
     EXPECT_EQ(move("first", "second"), 0u);
-    fill_volumes(true);
-    EXPECT_GT(move("second", "first"), 0u);
+    fill_volume(followers[1], 40'000'000);
+    EXPECT_EQ(move("second", "first"), 0u) << "the copies fit on the second follower";
+    fill_volume(followers[1], 20'000'000);
+    EXPECT_GT(move("first", "second"), 0u);
 }
 
 TEST_P(LargeRemoteLoss, APurgeSparesAStoredMessageThatIsBeingMoved) {
