@@ -13,6 +13,7 @@ leveret_optimise_less(leveret_sim_broker)
 leveret_test(core_behaviour_test
     SOURCES
         admin/behaviour_admin_test.cc
+        admin/move_on_full_volume_test.cc
         admin/queue_operations_test.cc
         admin/statistics_test.cc
         commit/group_log_test.cc

@@ -1,91 +1,12 @@
 // Tests browsing, searching, moving, pausing and tailing messages, inline and with three lanes.
-#include "broker/core/message/message_preview.h"
 #include "broker/core/topology/topology.h"
 #include "protocol/amqp/properties.h"
-#include "tests/broker/core/support/sim_broker.h"
-
-#include <gtest/gtest.h>
+#include "tests/broker/core/admin/queue_operations_fixture.h"
 
 #include <set>
 
 namespace lvt::broker {
 namespace {
-
-using Bodies = std::vector<Bytes>;
-using To = MoveMessages::To;
-
-class QueueOperations : public testing::TestWithParam<std::size_t> {
-protected:
-    static SimOptions options() {
-        SimOptions options;
-        options.lanes = GetParam();
-        options.seed = 5 + GetParam();
-        options.core.resident_bytes_max = 1024 * 1024;
-        return options;
-    }
-    QueueOperations() { client_.open_channel(1); }
-
-    void declare(ByteView name, const amqp::Table& arguments = {}) {
-        amqp::QueueDeclare method;
-        method.queue = name;
-        method.durable = true;
-        method.arguments = arguments;
-        client_.call<amqp::QueueDeclareOk>(1, method);
-    }
-    /// Publishes bodies of about `bytes` bytes, which begin with "0", "1" and so on.
-    void fill(ByteView queue, int count, std::size_t bytes = 1, bool persistent = true) {
-        for (int i = 0; i < count; ++i) {
-            client_.publish(1, "", queue, std::to_string(i) + Bytes(bytes - 1, ' '), persistent);
-            if (i % 100 == 0) broker_.advance(Milliseconds{20});
-        }
-        for (int i = 0; i < 20; ++i) broker_.advance(Milliseconds{20});
-    }
-    static Bytes number_of(ByteView body) { return Bytes(body.substr(0, body.find(' '))); }
-    MessagePreviews peek(
-        ByteView queue, std::uint64_t count, storage::Seq from = 0, ByteView search = {}) {
-        const AdminReply reply =
-            broker_.administer(PeekMessages{"/", Bytes(queue), count, from, Bytes(search)});
-        EXPECT_EQ(reply.outcome, AdminOutcome::done) << reply.text;
-        return reply.seen ? *reply.seen : MessagePreviews();
-    }
-    /// Browses the whole queue, page by page.
-    Bodies peek_all(ByteView queue, std::uint64_t count, std::vector<storage::Seq>* at = nullptr) {
-        Bodies out;
-        for (std::optional<storage::Seq> from = 0; from;) {
-            const MessagePreviews seen = peek(queue, count, *from);
-            for (const MessagePreview& one : seen.messages) {
-                out.push_back(number_of(one.message->body()));
-                if (at) at->push_back(one.position);
-            }
-            from = seen.next;
-        }
-        return out;
-    }
-    static Bodies numbers(int from, int to) {
-        Bodies out;
-        for (int i = from; i < to; ++i) out.push_back(std::to_string(i));
-        return out;
-    }
-    AdminReply move(
-        ByteView queue, To to, ByteView target = {}, std::vector<storage::Seq> at = {}) {
-        MoveMessages request;
-        request.vhost = "/";
-        request.queue = queue;
-        request.to = to;
-        request.target = target;
-        request.positions = std::move(at);
-        return broker_.administer(std::move(request));
-    }
-    Bodies drain(ByteView queue) {
-        Bodies out;
-        while (auto got = client_.get(1, queue)) out.push_back(number_of(got->body));
-        return out;
-    }
-    std::uint64_t ready(ByteView queue) { return broker_.queue(queue).messages_ready; }
-
-    SimBroker broker_{options()};
-    SimClient& client_ = broker_.connect();
-};
 
 INSTANTIATE_TEST_SUITE_P(Lanes, QueueOperations, testing::Values(0, 3), [](const auto& info) {
     return info.param ? "ThreeLanes" : "Inline";
@@ -304,69 +225,6 @@ TEST_P(QueueOperations, AMoveWaitsForTheDisk) {
     broker_.set_auto_sync(true);
     broker_.advance(Milliseconds{2000});
     EXPECT_EQ(ready("to"), 150u);
-}
-
-TEST_P(QueueOperations, AFullVolumeEndsALongMoveButNotADrop) {
-    declare("from");
-    declare("to");
-    fill("to", 200, 100'000);
-    AlarmState alarm{.disk = true, .disk_is_critical = true};
-    broker_.core().on_alarm(alarm, broker_.clock().now());
-    EXPECT_EQ(move("to", To::queue, "from").count, 200u) << "the volume still has spare space";
-    alarm.disk_is_full = true;
-    broker_.core().on_alarm(alarm, broker_.clock().now());
-    const AdminReply reply = move("from", To::queue, "to");
-    EXPECT_EQ(reply.outcome, AdminOutcome::unavailable);
-    EXPECT_EQ(
-        reply.text,
-        fmt::format(
-            "{} moved and {} left, because a node is low on disk", ready("to"), ready("from")));
-    EXPECT_EQ(std::pair(reply.count, reply.left), std::pair(ready("to"), ready("from")));
-    EXPECT_GT(reply.left, 100u);
-    EXPECT_EQ(move("from", To::nowhere).count, reply.left);
-}
-
-TEST_P(QueueOperations, AMoveThatFitsOnAFullVolumeFinishes) {
-    declare("from");
-    declare("to");
-    fill("from", 200, 100'000);
-    AlarmState alarm{.disk = true, .disk_is_critical = true, .disk_is_full = true};
-    alarm.disk_usable_bytes = 25'000'000;
-    broker_.core().on_alarm(alarm, broker_.clock().now());
-    EXPECT_EQ(move("from", To::queue, "to").count, 200u);
-    alarm.disk_usable_bytes = 20'000'000;
-    broker_.core().on_alarm(alarm, broker_.clock().now());
-    const AdminReply part = broker_.administer(
-        MoveMessages{.vhost = "/", .queue = "to", .count = 150, .target = "from"});
-    EXPECT_EQ(part.count, 150u) << "only the selected messages must fit";
-    EXPECT_EQ(move("to", To::queue, "from").count, 50u);
-    EXPECT_GT(move("from", To::queue, "to").left, 100u);
-}
-
-TEST_P(QueueOperations, AMoveGoesOnIfAFullVolumeGetsSpaceSoon) {
-    declare("from");
-    declare("to");
-    fill("from", 200, 100'000);
-    broker_.core().on_alarm(
-        {.disk = true, .disk_is_critical = true, .disk_is_full = true}, broker_.clock().now());
-    broker_.begin(MoveMessages{.vhost = "/", .queue = "from", .target = "to"});
-    broker_.advance(Milliseconds{2500});
-    EXPECT_GT(ready("from"), 100u);
-    broker_.core().on_alarm({}, broker_.clock().now());
-    broker_.advance(Milliseconds{3000});
-    EXPECT_EQ(ready("to"), 200u);
-}
-
-TEST_P(QueueOperations, AFullVolumeEndsAMoveOfTransientMessagesOnlyIfMemoryIsShort) {
-    declare("from");
-    declare("to");
-    fill("from", 200, 100'000, false);
-    AlarmState alarm{.disk = true, .disk_is_critical = true, .disk_is_full = true};
-    broker_.core().on_alarm(alarm, broker_.clock().now());
-    EXPECT_EQ(move("from", To::queue, "to").count, 200u);
-    alarm.memory = true;
-    broker_.core().on_alarm(alarm, broker_.clock().now());
-    EXPECT_EQ(move("to", To::queue, "from").outcome, AdminOutcome::unavailable);
 }
 
 TEST_P(QueueOperations, AMoveMakesNoFullQueueDropItsHead) {
