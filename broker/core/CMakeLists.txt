@@ -116,6 +116,7 @@ leveret_library(leveret_core CORE_HEADERS
         admin/discard_job.cc
         admin/event_exchange.cc
         admin/move_job.cc
+        admin/move_space.cc
         admin/peek_job.cc
         admin/queue_jobs.cc
         admin/queue_operations.cc

@@ -17,33 +17,10 @@ namespace {
 
 constexpr const char* kGone = "some are not in the queue any more";
 constexpr std::uint64_t kMovingBytesMax = 2 * 1024 * 1024;
-/// A copy takes its space long before its original frees any. So if the rest of a move does not fit
-/// on a full volume, the move stops when it has copied this much to nearly full volumes.
-constexpr std::uint64_t kMovedInAlarmBytesMax = 8 * 1024 * 1024;
-/// The move fails unless there is space after this time, in which each node measures its volume.
-constexpr Milliseconds kSpaceWait{3000};
 
 const QueuedMessage* find_resident(const Queue& queue, Seq seq) {
     const QueuedMessage* const entry = queue.order.find_from(seq);
     return entry && entry->seq == seq ? entry : nullptr;
-}
-
-/// `alarm` is that of the target's nodes. A copy that is not stored needs the disk only to be paged
-/// out, which cannot wait if memory is short.
-bool takes_scarce_space(AlarmState alarm, QueueEntry& target, const Message& copy) {
-    if (!alarm.disk_is_critical) return false;
-    Route route;
-    route.add(target);
-    return alarm.memory || (target.persistent && (copy.persistent() || route.keeps_all()));
-}
-
-/// Returns the size of the copies that fit on the target's full volume, whose alarm is `alarm`.
-std::uint64_t room_for_copies(AlarmState alarm, const QueueEntry& target) {
-    // The store takes space in large pieces.
-    constexpr std::uint64_t kMarginBytes = 4 * 1024 * 1024;
-    const std::uint64_t room = std::max(alarm.disk_usable_bytes, kMarginBytes) - kMarginBytes;
-    // A replica writes each copy twice, and needs more space while it moves them to its tables.
-    return target.replicated ? room / 5 * 2 : room;
 }
 
 }  // namespace
@@ -58,7 +35,8 @@ MoveJob::MoveJob(
       refusing_(refusing),
       request_(std::move(request)),
       end_(queue.order.next_seq()),
-      scan_(paging, 0) {
+      scan_(paging, 0),
+      space_(core, letters.mover()) {
     std::vector<Seq>& positions = request_.positions;
     std::sort(positions.begin(), positions.end());
     positions.erase(std::unique(positions.begin(), positions.end()), positions.end());
@@ -70,11 +48,7 @@ bool MoveJob::step(Queue& queue) {
         const QueueEntry* const target = core_.topology.find_entry(*progress_->rejecting.begin());
         leave(target ? fmt::format("queue '{}' is full", target->name) : "a target was deleted");
     }
-    limit_copies(queue);
-    if (!lacks_space())
-        space_deadline_.reset();
-    else if (!space_deadline_)
-        space_deadline_ = core_.now.monotonic + kSpaceWait;
+    space_.update(queue, count_rest(queue));
     if (const char* const obstacle = has_examined_all_ ? nullptr : find_obstacle()) {
         failure_ = obstacle;
         left_ = count_rest(queue);
@@ -97,46 +71,20 @@ const char* MoveJob::find_obstacle() const {
     if (is_stalled()) return "the node of a target does not reply";
     // The next leader would have the originals of the messages that move now.
     if (core_.stopping) return "the queue's node is stopping";
-    return space_deadline_ && !awaits_space() ? "a node is low on disk" : nullptr;
-}
-
-const QueueEntry* MoveJob::find_full_target() const {
-    if (bytes_in_alarm_ == 0) return nullptr;
-    const QueueEntry* const target = core_.topology.find_entry(target_in_alarm_);
-    return target && letters_.mover().alarm_at(*target).disk_is_full ? target : nullptr;
-}
-
-/// The job decides only once, because later measurements of the volume lag behind its copies.
-void MoveJob::limit_copies(const Queue& queue) {
-    const QueueEntry* const target = bytes_in_alarm_max_ ? nullptr : find_full_target();
-    if (!target) return;
-    const std::uint64_t room = room_for_copies(letters_.mover().alarm_at(*target), *target);
-    const std::uint64_t average =
-        queue.order.ready_bytes() / std::max<std::uint64_t>(queue.order.ready(), 1);
-    const bool fits = count_rest(queue) * average <= room;
-    bytes_in_alarm_max_ = std::max(kMovedInAlarmBytesMax, fits ? bytes_in_alarm_ + room : 0);
-}
-
-bool MoveJob::lacks_space() const {
-    return bytes_in_alarm_ >= bytes_in_alarm_max_.value_or(kMovedInAlarmBytesMax) &&
-           find_full_target();
-}
-
-bool MoveJob::awaits_space() const {
-    return space_deadline_ && core_.now.monotonic < *space_deadline_;
+    return space_.has_run_out() ? "a node is low on disk" : nullptr;
 }
 
 bool MoveJob::is_waiting() const {
     if (is_stalled()) return false;
     if (has_examined_all_) return progress_->bytes_in_transit > 0;
-    if (awaits_space()) return true;
+    if (space_.awaited_until()) return true;
     // Throttled publishers resume at the same backlog, so neither side starves the other.
     return progress_->bytes_in_transit >= kMovingBytesMax || paging_.holds_up() ||
            core_.commits.unsynced_bytes() > core_.options.unsynced_bytes_max / 2;
 }
 
 std::optional<Milliseconds> MoveJob::deadline() const {
-    if (awaits_space()) return space_deadline_;
+    if (const std::optional<Milliseconds> until = space_.awaited_until()) return until;
     if (progress_->bytes_in_transit == 0) return std::nullopt;
     return progress_->changed_at + kLeaderTimeout;
 }
@@ -147,8 +95,8 @@ bool MoveJob::is_stalled() const {
 
 /// A target's check for space may run the source, which may then begin a read of its own.
 bool MoveJob::must_pause(const Queue& queue) const {
-    return work_.is_over() || is_waiting() || lacks_space() || find_obstacle() || queue.reading ||
-           queue.loading;
+    return work_.is_over() || is_waiting() || space_.is_lacking(queue, count_rest(queue)) ||
+           find_obstacle() || queue.reading || queue.loading;
 }
 
 std::uint64_t MoveJob::count_rest(const Queue& queue) const {
@@ -262,11 +210,7 @@ bool MoveJob::move(Queue& queue, const QueuedMessage& entry) {
     ++moved_;
     if (!to.queue) return core_.settle(queue, taken.seq, message), true;
     core_.output.grown_bytes += copy->charge();
-    if (takes_scarce_space(letters_.mover().alarm_at(*to.queue), *to.queue, *copy)) {
-        bytes_in_alarm_ += copy->charge();
-        target_in_alarm_ = to.queue->uid;
-        limit_copies(queue);
-    }
+    space_.count_copy(*to.queue, *copy);
     letters_.send(queue, taken, copy, *to.queue, progress_);
     return true;
 }

@@ -3,6 +3,7 @@
 // the targets' nodes, so that a queue of any length moves within the memory limit.
 #pragma once
 
+#include "broker/core/admin/move_space.h"
 #include "broker/core/admin/queue_jobs.h"
 #include "broker/core/admin/queue_scan.h"
 #include "broker/core/context/turn_work.h"
@@ -37,13 +38,6 @@ private:
     bool must_pause(const Queue& queue) const;
     /// Returns true if the messages in transit have had no answer for too long.
     bool is_stalled() const;
-    /// Returns `target_in_alarm_` if its volume is full, and null otherwise.
-    const QueueEntry* find_full_target() const;
-    /// Sets `bytes_in_alarm_max_` when the target's volume is first seen to be full.
-    void limit_copies(const Queue& queue);
-    /// Returns true if a full volume allows no more copies.
-    bool lacks_space() const;
-    bool awaits_space() const;
     /// Returns why the job must end early, or null.
     const char* find_obstacle() const;
     /// Returns how many of the selected messages have not been moved.
@@ -74,12 +68,7 @@ private:
     std::set<storage::PageId> searched_;
     TurnWork work_;
     const std::shared_ptr<MoveProgress> progress_ = std::make_shared<MoveProgress>();
-    /// The job has copied this much to nearly full volumes, most recently for this queue.
-    std::uint64_t bytes_in_alarm_ = 0;
-    storage::QueueUid target_in_alarm_;
-    std::optional<std::uint64_t> bytes_in_alarm_max_;
-    /// It is set while the job lacks space.
-    std::optional<Milliseconds> space_deadline_;
+    MoveSpace space_;
     std::uint64_t moved_ = 0;
     std::uint64_t left_ = 0;
     /// The first reason for which a message was left in the queue.

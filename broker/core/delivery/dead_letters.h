@@ -22,7 +22,7 @@ public:
     /// Returns true if the queue is not replicated, and its node cannot be reached.
     virtual bool is_down(const QueueEntry& target) const = 0;
     /// Returns the alarm of the node whose disk space limits the queue. Of its replicas, that is
-    /// the fullest one that a majority needs.
+    /// the leader, or the fullest one that a majority needs.
     virtual AlarmState alarm_at(const QueueEntry& target) const = 0;
 
 protected:

@@ -64,10 +64,12 @@ AlarmState RemoteMover::alarm_at(const QueueEntry& target) const {
             alarms.push_back(alarm_of(member.id));
     }
     if (alarms.empty()) return {};
-    std::ranges::sort(alarms, std::greater{}, [](const AlarmState& alarm) {
+    const auto space = [](const AlarmState& alarm) {
         return std::tuple(!alarm.disk_is_critical, !alarm.disk_is_full, alarm.disk_usable_bytes);
-    });
-    return alarms[std::min(target.shard->voters() / 2, alarms.size() - 1)];
+    };
+    std::ranges::sort(alarms, std::greater{}, space);
+    const AlarmState majority = alarms[std::min(target.shard->voters() / 2, alarms.size() - 1)];
+    return std::ranges::min(majority, alarm_of(target.shard->server), {}, space);
 }
 
 AlarmState RemoteMover::alarm_of(cluster::NodeId node) const {

@@ -191,7 +191,7 @@ class FullDisk(VolumeCase):
 
     def test_a_long_move_fails_and_finishes_when_there_is_space(self):
         file_faults.publish(self.broker, [], "target")
-        self.publish(1_200)
+        self.publish(3_000)
         self.volume.fill()
         self.broker.await_log("disk alarm set")
         move = ("move_messages", self.name, "target")
@@ -201,7 +201,7 @@ class FullDisk(VolumeCase):
         self.volume.free()
         self.ctl(*move)
         listing = self.ctl("-q", "list_queues", "name", "messages").splitlines()
-        self.assertIn("target\t1200", listing)
+        self.assertIn("target\t3000", listing)
 
     def limit_queue(self, limit):
         self.ctl("set_policy", "limit", "^q$", json.dumps(

@@ -6,7 +6,25 @@
 namespace lvt::broker {
 namespace {
 
-using MoveOnFullVolume = QueueOperations;
+class MoveOnFullVolume : public QueueOperations {
+protected:
+    void fill_source(int count, std::size_t bytes) {
+        declare("from");
+        declare("to");
+        fill("from", count, bytes);
+    }
+    void leave_usable(std::uint64_t bytes) {
+        AlarmState alarm{.disk = true, .disk_is_critical = true, .disk_is_full = true};
+        alarm.disk_usable_bytes = bytes;
+        broker_.core().on_alarm(alarm, broker_.clock().now());
+    }
+    /// Begins a move, and returns the length of its target after `time`.
+    std::uint64_t move_for(Milliseconds time, std::uint64_t count = UINT64_MAX) {
+        broker_.begin(MoveMessages{.vhost = "/", .queue = "from", .count = count, .target = "to"});
+        broker_.advance(time);
+        return ready("to");
+    }
+};
 
 INSTANTIATE_TEST_SUITE_P(Lanes, MoveOnFullVolume, testing::Values(0, 3), [](const auto& info) {
     return info.param ? "ThreeLanes" : "Inline";
@@ -32,21 +50,34 @@ TEST_P(MoveOnFullVolume, AFullVolumeEndsALongMoveButNotADrop) {
     EXPECT_EQ(move("from", To::nowhere).count, reply.left);
 }
 
-TEST_P(MoveOnFullVolume, AMoveThatFitsOnAFullVolumeFinishes) {
-    declare("from");
-    declare("to");
-    fill("from", 200, 100'000);
-    AlarmState alarm{.disk = true, .disk_is_critical = true, .disk_is_full = true};
-    alarm.disk_usable_bytes = 25'000'000;
-    broker_.core().on_alarm(alarm, broker_.clock().now());
-    EXPECT_EQ(move("from", To::queue, "to").count, 200u);
-    alarm.disk_usable_bytes = 20'000'000;
-    broker_.core().on_alarm(alarm, broker_.clock().now());
-    const AdminReply part = broker_.administer(
-        MoveMessages{.vhost = "/", .queue = "to", .count = 150, .target = "from"});
-    EXPECT_EQ(part.count, 150u) << "only the selected messages must fit";
-    EXPECT_EQ(move("to", To::queue, "from").count, 50u);
-    EXPECT_GT(move("from", To::queue, "to").left, 100u);
+TEST_P(MoveOnFullVolume, AMoveThatFitsFinishesWithoutAWait) {
+    fill_source(200, 100'000);
+    leave_usable(25'000'000);
+    EXPECT_EQ(move_for(Milliseconds{2500}), 200u);
+}
+
+TEST_P(MoveOnFullVolume, OnlyTheSelectedMessagesMustFit) {
+    fill_source(150, 100'000);
+    fill("from", 20, 500'000);
+    leave_usable(20'000'000);
+    EXPECT_EQ(move_for(Milliseconds{2500}, 150), 150u);
+}
+
+TEST_P(MoveOnFullVolume, ARoundEndsAtItsRoomIfLaterMessagesAreLarger) {
+    fill_source(90, 100'000);
+    fill("from", 20, 1'000'000);
+    leave_usable(20'000'000);
+    const std::uint64_t moved = move_for(Milliseconds{2500});
+    EXPECT_GT(moved, 90u);
+    EXPECT_LE(moved, 97u);
+}
+
+TEST_P(MoveOnFullVolume, AMoveFinishesIfItsRestFitsAfterTheWait) {
+    fill_source(120, 100'000);
+    leave_usable(10'000'000);
+    EXPECT_LT(move_for(Milliseconds{2500}), 100u);
+    broker_.advance(Milliseconds{3000});
+    EXPECT_EQ(ready("to"), 120u);
 }
 
 TEST_P(MoveOnFullVolume, AMoveGoesOnIfAFullVolumeGetsSpaceSoon) {

@@ -294,7 +294,7 @@ TEST_P(LargeRemoteLoss, OnlyTheFullVolumeOfItsTargetEndsAMove) {
     EXPECT_EQ(move(1, "away", "first").count, 120u);
 }
 
-TEST_P(LargeRemoteLoss, AMoveNeedsSpaceOnAMajorityOfItsTargetsReplicas) {
+TEST_P(LargeRemoteLoss, AMoveNeedsSpaceOnTheLeaderAndAMajorityOfItsTarget) {
     SimClusterOptions four = replicating_options();
     four.nodes = 4;
     four.without_shards = 1;
@@ -334,8 +334,13 @@ TEST_P(LargeRemoteLoss, AMoveNeedsSpaceOnAMajorityOfItsTargetsReplicas) {
     EXPECT_EQ(move("first", "second"), 0u);
     fill_volume(followers[1], 40'000'000);
     EXPECT_EQ(move("second", "first"), 0u) << "the copies fit on the second follower";
-    fill_volume(followers[1], 20'000'000);
+    fill_volume(followers[1], 10'000'000);
     EXPECT_GT(move("first", "second"), 0u);
+    fill_volume(followers[0], 40'000'000);
+    EXPECT_EQ(move("first", "second"), 0u);
+    fill_volume(followers[1], 40'000'000);
+    fill_volume(0, 10'000'000);
+    EXPECT_GT(move("second", "first"), 0u);
 }
 
 TEST_P(LargeRemoteLoss, APurgeSparesAStoredMessageThatIsBeingMoved) {
