@@ -48,6 +48,7 @@ bool MoveJob::step(Queue& queue) {
         const QueueEntry* const target = core_.topology.find_entry(*progress_->rejecting.begin());
         leave(target ? fmt::format("queue '{}' is full", target->name) : "a target was deleted");
     }
+    if (are_copies_consumed()) space_.begin_round();
     space_.update(queue, count_rest(queue));
     if (const char* const obstacle = has_examined_all_ ? nullptr : find_obstacle()) {
         failure_ = obstacle;
@@ -74,10 +75,14 @@ const char* MoveJob::find_obstacle() const {
     return space_.has_run_out() ? "a node is low on disk" : nullptr;
 }
 
+bool MoveJob::are_copies_consumed() const {
+    return progress_->bytes_in_transit == 0 && space_.is_relieved();
+}
+
 bool MoveJob::is_waiting() const {
     if (is_stalled()) return false;
     if (has_examined_all_) return progress_->bytes_in_transit > 0;
-    if (space_.awaited_until()) return true;
+    if (space_.awaited_until() && !are_copies_consumed()) return true;
     // Throttled publishers resume at the same backlog, so neither side starves the other.
     return progress_->bytes_in_transit >= kMovingBytesMax || paging_.holds_up() ||
            core_.commits.unsynced_bytes() > core_.options.unsynced_bytes_max / 2;

@@ -38,6 +38,8 @@ private:
     bool must_pause(const Queue& queue) const;
     /// Returns true if the messages in transit have had no answer for too long.
     bool is_stalled() const;
+    /// Returns true if the job waits for space that its targets' consumers have freed.
+    bool are_copies_consumed() const;
     /// Returns why the job must end early, or null.
     const char* find_obstacle() const;
     /// Returns how many of the selected messages have not been moved.

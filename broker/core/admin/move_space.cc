@@ -1,5 +1,7 @@
 #include "broker/core/admin/move_space.h"
 
+#include "broker/core/context/target_backlog.h"
+
 #include <algorithm>
 
 namespace lvt::broker {
@@ -26,6 +28,7 @@ bool takes_scarce_space(AlarmState alarm, QueueEntry& target, const Message& cop
 void MoveSpace::count_copy(QueueEntry& target, const Message& copy) {
     if (takes_scarce_space(mover_.alarm_at(target), target, copy)) {
         round_.bytes += copy.charge();
+        round_.targets.insert(target.uid);
         round_.target = target.uid;
         note_room();
     }
@@ -40,7 +43,7 @@ bool MoveSpace::is_lacking(const Queue& source, std::uint64_t rest) const {
 
 void MoveSpace::update(const Queue& source, std::uint64_t rest) {
     note_room();
-    if (has_run_out() && estimate_bytes(source, rest) < measure_room().value_or(0)) round_ = {};
+    if (has_run_out() && estimate_bytes(source, rest) < measure_room().value_or(0)) begin_round();
     if (!is_lacking(source, rest))
         deadline_.reset();
     else if (!deadline_)
@@ -49,6 +52,13 @@ void MoveSpace::update(const Queue& source, std::uint64_t rest) {
 
 std::optional<Milliseconds> MoveSpace::awaited_until() const {
     return deadline_ && core_.now.monotonic < *deadline_ ? deadline_ : std::nullopt;
+}
+
+bool MoveSpace::is_relieved() const {
+    return deadline_ && std::ranges::all_of(round_.targets, [this](storage::QueueUid uid) {
+               const QueueEntry* const target = core_.topology.find_entry(uid);
+               return target && target->persistent && !piles_up_in(*target);
+           });
 }
 
 std::optional<std::uint64_t> MoveSpace::measure_room() const {
@@ -72,7 +82,7 @@ void MoveSpace::note_room() {
 /// The source's average includes messages that stay or need no disk, and the round's is only a
 /// sample. The lower one is safe to use, because a round also ends when it has filled its room.
 std::uint64_t MoveSpace::estimate_bytes(const Queue& source, std::uint64_t rest) const {
-    if (source.order.ready() == 0) return 0;
+    if (source.order.ready() == 0 || round_.messages == 0) return 0;
     const std::uint64_t average = source.order.ready_bytes() / source.order.ready();
     return rest * std::min(average, round_.bytes / round_.messages);
 }

@@ -3,13 +3,14 @@
 //
 // On a full volume, a move works in rounds. A round may copy 8 MiB, or more while the rest of the
 // move seems to fit. The move then waits for new measurements of the volume. It gets another round
-// if the rest fits then.
+// if the rest fits then, or as soon as consumers have taken the copies.
 #pragma once
 
 #include "broker/core/context/core_context.h"
 #include "broker/core/delivery/dead_letters.h"
 
 #include <optional>
+#include <set>
 
 namespace lvt::broker {
 
@@ -25,13 +26,18 @@ public:
     void update(const Queue& source, std::uint64_t rest);
     /// Returns the end of the wait, while the move waits.
     std::optional<Milliseconds> awaited_until() const;
+    /// Returns true if the move waits, and its targets have passed the copies on to consumers. No
+    /// copy may be in transit.
+    bool is_relieved() const;
+    void begin_round() { round_ = {}; }
     /// Returns true if the wait has brought no space.
     bool has_run_out() const { return deadline_ && !awaited_until(); }
 
 private:
     /// It begins with the first copy to a nearly full volume.
     struct Round {
-        /// This is the target of the latest such copy.
+        /// These are the targets of such copies, and that of the latest one.
+        std::set<storage::QueueUid> targets;
         storage::QueueUid target;
         /// Only the bytes of such copies count, but all messages do.
         std::uint64_t bytes = 0;

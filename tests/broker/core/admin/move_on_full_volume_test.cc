@@ -72,6 +72,18 @@ TEST_P(MoveOnFullVolume, ARoundEndsAtItsRoomIfLaterMessagesAreLarger) {
     EXPECT_LE(moved, 97u);
 }
 
+TEST_P(MoveOnFullVolume, AMoveGoesOnWhileItsCopiesAreConsumed) {
+    fill_source(300, 100'000);
+    leave_usable(0);
+    std::size_t consumed = 0;
+    EXPECT_LT(move_for(Milliseconds{500}), 100u);
+    for (int i = 0; i < 10; ++i) {
+        consumed += drain("to").size();
+        broker_.advance(Milliseconds{500});
+    }
+    EXPECT_EQ(consumed, 300u);
+}
+
 TEST_P(MoveOnFullVolume, AMoveFinishesIfItsRestFitsAfterTheWait) {
     fill_source(120, 100'000);
     leave_usable(10'000'000);
