@@ -142,7 +142,6 @@ leveret_library(leveret_core CORE_HEADERS
         admin/spare_memory.cc
         definitions/definition_room.cc
         context/session_events.cc
-        context/target_backlog.cc
         core_invariants.cc
         core_listing.cc
         core_observation.cc

@@ -16,6 +16,9 @@ using storage::Seq;
 namespace {
 
 constexpr const char* kGone = "some are not in the queue any more";
+constexpr const char* kNoReply = "the node of a target does not reply";
+/// Copies for a silent leader go to its successor only when the link to it has timed out.
+constexpr Milliseconds kFailoverTimeout = 3 * kLeaderTimeout;
 constexpr std::uint64_t kMovingBytesMax = 2 * 1024 * 1024;
 
 const QueuedMessage* find_resident(const Queue& queue, Seq seq) {
@@ -65,11 +68,22 @@ bool MoveJob::step(Queue& queue) {
     if (!has_examined_all_)
         has_examined_all_ =
             request_.positions.empty() ? step_in_order(queue) : step_by_position(queue);
-    return has_examined_all_ && progress_->bytes_in_transit == 0 && progress_->returned == 0;
+    if (!has_examined_all_ || progress_->bytes_in_transit > 0 || progress_->returned > 0)
+        return false;
+    leave_overdue(queue);
+    return true;
+}
+
+/// A script that repeats a failed move must not take the source for empty.
+void MoveJob::leave_overdue(const Queue& queue) {
+    const bool moves_all = request_.positions.empty() && moved_ < request_.count;
+    const std::uint64_t overdue = moves_all ? letters_.mover().count_overdue(queue) : 0;
+    left_ += overdue;
+    if (overdue > 0 && failure_.empty()) failure_ = kNoReply;
 }
 
 const char* MoveJob::find_obstacle() const {
-    if (is_stalled()) return "the node of a target does not reply";
+    if (is_stalled()) return kNoReply;
     // The next leader would have the originals of the messages that move now.
     if (core_.stopping) return "the queue's node is stopping";
     return space_.has_run_out() ? "a node is low on disk" : nullptr;
@@ -91,7 +105,7 @@ bool MoveJob::is_waiting() const {
 std::optional<Milliseconds> MoveJob::deadline() const {
     if (const std::optional<Milliseconds> until = space_.awaited_until()) return until;
     if (progress_->bytes_in_transit == 0) return std::nullopt;
-    return progress_->changed_at + kLeaderTimeout;
+    return progress_->changed_at + (has_replicated_target_ ? kFailoverTimeout : kLeaderTimeout);
 }
 
 bool MoveJob::is_stalled() const {
@@ -215,6 +229,7 @@ bool MoveJob::move(Queue& queue, const QueuedMessage& entry) {
     ++moved_;
     if (!to.queue) return core_.settle(queue, taken.seq, message), true;
     core_.output.grown_bytes += copy->charge();
+    has_replicated_target_ |= to.queue->replicated;
     space_.count_copy(*to.queue, *copy);
     letters_.send(queue, taken, copy, *to.queue, progress_);
     return true;

@@ -53,6 +53,8 @@ private:
     bool move(Queue& queue, const QueuedMessage& entry);
     Target target_of(const Queue& queue, const Message& message);
     void leave(std::string reason);
+    /// Counts the messages that an earlier, failed move still has in transit as left.
+    void leave_overdue(const Queue& queue);
 
     CoreContext& core_;
     Paging& paging_;
@@ -63,6 +65,7 @@ private:
     const storage::Seq end_;
     QueueScan scan_;
     bool has_examined_all_ = false;
+    bool has_replicated_target_ = false;
     /// All positions of the request before this index have been examined.
     std::size_t next_position_ = 0;
     std::shared_ptr<const PagedPeek> peek_;

@@ -1,7 +1,5 @@
 #include "broker/core/admin/move_space.h"
 
-#include "broker/core/context/target_backlog.h"
-
 #include <algorithm>
 
 namespace lvt::broker {
@@ -9,6 +7,8 @@ namespace lvt::broker {
 namespace {
 
 constexpr std::uint64_t kRoundBytes = std::uint64_t{8} << 20;
+/// A round counts as consumed if no more of it is still in its targets.
+constexpr std::uint64_t kStayingBytesMax = kRoundBytes / 8;
 /// A move leaves this much, because the store takes space in large pieces.
 constexpr std::uint64_t kMoveMarginBytes = std::uint64_t{4} << 20;
 /// Each node measures its volume in this time.
@@ -23,12 +23,21 @@ bool takes_scarce_space(AlarmState alarm, QueueEntry& target, const Message& cop
     return alarm.memory || (target.persistent && (copy.persistent() || route.keeps_all()));
 }
 
+/// Returns how many messages the queue has, or the largest number if this node cannot tell.
+std::uint64_t count_backlog(const QueueEntry& queue) {
+    const std::uint64_t stored = queue.record() ? queue.record()->count() : 0;
+    if (!queue.here) return queue.record() ? stored : UINT64_MAX;
+    return std::max<std::uint64_t>(stored, queue.here->order.ready() + queue.here->unacked);
+}
+
 }  // namespace
 
 void MoveSpace::count_copy(QueueEntry& target, const Message& copy) {
     if (takes_scarce_space(mover_.alarm_at(target), target, copy)) {
         round_.bytes += copy.charge();
-        round_.targets.insert(target.uid);
+        Copies& copies = round_.copies[target.uid];
+        ++copies.count;
+        copies.bytes += copy.charge();
         round_.target = target.uid;
         note_room();
     }
@@ -55,10 +64,15 @@ std::optional<Milliseconds> MoveSpace::awaited_until() const {
 }
 
 bool MoveSpace::is_relieved() const {
-    return deadline_ && std::ranges::all_of(round_.targets, [this](storage::QueueUid uid) {
-               const QueueEntry* const target = core_.topology.find_entry(uid);
-               return target && target->persistent && !piles_up_in(*target);
-           });
+    if (!deadline_) return false;
+    std::uint64_t staying_bytes = 0;
+    for (const auto& [uid, copies] : round_.copies) {
+        const QueueEntry* const target = core_.topology.find_entry(uid);
+        if (!target) continue;
+        staying_bytes +=
+            copies.bytes / copies.count * std::min(copies.count, count_backlog(*target));
+    }
+    return staying_bytes <= kStayingBytesMax;
 }
 
 std::optional<std::uint64_t> MoveSpace::measure_room() const {

@@ -9,8 +9,8 @@
 #include "broker/core/context/core_context.h"
 #include "broker/core/delivery/dead_letters.h"
 
+#include <map>
 #include <optional>
-#include <set>
 
 namespace lvt::broker {
 
@@ -26,18 +26,23 @@ public:
     void update(const Queue& source, std::uint64_t rest);
     /// Returns the end of the wait, while the move waits.
     std::optional<Milliseconds> awaited_until() const;
-    /// Returns true if the move waits, and its targets have passed the copies on to consumers. No
-    /// copy may be in transit.
+    /// Returns true if the move waits, and its targets have passed nearly all copies on to
+    /// consumers. No copy may be in transit.
     bool is_relieved() const;
     void begin_round() { round_ = {}; }
     /// Returns true if the wait has brought no space.
     bool has_run_out() const { return deadline_ && !awaited_until(); }
 
 private:
+    struct Copies {
+        std::uint64_t count = 0;
+        std::uint64_t bytes = 0;
+    };
     /// It begins with the first copy to a nearly full volume.
     struct Round {
-        /// These are the targets of such copies, and that of the latest one.
-        std::set<storage::QueueUid> targets;
+        /// These are all such copies, by their targets.
+        std::map<storage::QueueUid, Copies> copies;
+        /// This is the target of the latest one.
         storage::QueueUid target;
         /// Only the bytes of such copies count, but all messages do.
         std::uint64_t bytes = 0;

@@ -1,7 +1,5 @@
 #include "broker/core/context/copy_budget.h"
 
-#include "broker/core/context/target_backlog.h"
-
 #include <algorithm>
 
 namespace lvt::broker {
@@ -10,8 +8,21 @@ namespace {
 /// A copy can be in the journal, in a page and twice in the tables.
 constexpr std::uint64_t kDiskBytesPerCopiedByte = 4;
 constexpr std::uint64_t kCopiedBesideCriticalPeerBytes = std::uint64_t{4} << 20;
+constexpr std::uint64_t kTargetBacklogBytes = std::uint64_t{1} << 20;
 /// One copy takes at most this part of the overdraft, so large ones leave room for small ones.
 constexpr std::uint64_t kOverdraftDivisor = 4;
+
+/// Returns true unless the copy is likely to leave the disk soon.
+bool piles_up_in(const QueueEntry& target) {
+    if (!target.persistent) return false;
+    const Queue* const here = target.here.get();
+    if (!here) return !target.record() || target.record()->bytes() > kTargetBacklogBytes;
+    const auto& seen = here->stats.deliveries;
+    const bool is_polled = here->order.ready() == 0 &&
+                           (here->had_consumer || seen.get + seen.get_no_ack + seen.get_empty > 0);
+    return (here->consumers.empty() && !is_polled) ||
+           here->order.ready_bytes() + here->unacked_body_bytes > kTargetBacklogBytes;
+}
 
 /// Names a target in which the copy would stay on this node's disk, and one for the other nodes.
 struct StoringTargets {

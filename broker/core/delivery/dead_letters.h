@@ -24,6 +24,8 @@ public:
     /// Returns the alarm of the node whose disk space limits the queue. Of its replicas, that is
     /// the leader, or the fullest one that a majority needs.
     virtual AlarmState alarm_at(const QueueEntry& target) const = 0;
+    /// Counts the queue's messages in transit whose operator's move has had no answer for long.
+    virtual std::uint64_t count_overdue(const Queue& from) const = 0;
 
 protected:
     ~MessageMover() = default;

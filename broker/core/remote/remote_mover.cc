@@ -99,10 +99,10 @@ void RemoteMover::on_moved_here(Ticket ticket) {
     forward_move(std::move(move));
 }
 
-std::map<storage::QueueUid, SeqSet> RemoteMover::unsettled_originals() const {
-    std::map<storage::QueueUid, SeqSet> out;
+template <typename Visit>
+void RemoteMover::for_each_original(Visit visit) const {
     const auto add = [&](const RemoteMove& move) {
-        if (move.original) out[move.original->queue].insert(move.original->seq);
+        if (move.original) visit(*move.original);
     };
     std::ranges::for_each(moved_here_, add);
     for (const auto& [id, peer] : peers_.all()) {
@@ -110,7 +110,22 @@ std::map<storage::QueueUid, SeqSet> RemoteMover::unsettled_originals() const {
         for (const AwaitedPublish& awaited : peer->awaited)
             if (const auto* const move = std::get_if<RemoteMove>(&awaited.what)) add(*move);
     }
+}
+
+std::map<storage::QueueUid, SeqSet> RemoteMover::unsettled_originals() const {
+    std::map<storage::QueueUid, SeqSet> out;
+    for_each_original([&](const RemoteMove::Original& one) { out[one.queue].insert(one.seq); });
     return out;
+}
+
+std::uint64_t RemoteMover::count_overdue(const Queue& from) const {
+    if (from.in_transit == 0) return 0;
+    std::uint64_t count = 0;
+    for_each_original([&](const RemoteMove::Original& one) {
+        if (one.queue != from.uid || !one.progress) return;
+        if (one.progress->changed_at + kLeaderTimeout <= core_.now.monotonic) ++count;
+    });
+    return count;
 }
 
 void RemoteMover::send_move(RemoteNode& peer, RemoteMove move) {

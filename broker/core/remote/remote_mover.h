@@ -32,6 +32,7 @@ public:
     bool has_room_in_transit(const Queue& from) const override;
     bool is_down(const QueueEntry& target) const override;
     AlarmState alarm_at(const QueueEntry& target) const override;
+    std::uint64_t count_overdue(const Queue& from) const override;
     void send_moves(RemoteNode& peer);
     /// Redirects the shard's moves after its leader has changed. The previous leader may reject a
     /// pending move only because it has lost the shard.
@@ -50,6 +51,8 @@ public:
     std::map<storage::QueueUid, SeqSet> unsettled_originals() const;
 
 private:
+    template <typename Visit>
+    void for_each_original(Visit visit) const;
     AlarmState alarm_of(cluster::NodeId node) const;
     void move_to(cluster::NodeId node, RemoteMove move);
     void send_move(RemoteNode& peer, RemoteMove move);

@@ -84,6 +84,15 @@ TEST_P(MoveOnFullVolume, AMoveGoesOnWhileItsCopiesAreConsumed) {
     EXPECT_EQ(consumed, 300u);
 }
 
+TEST_P(MoveOnFullVolume, UnacknowledgedCopiesDoNotCountAsConsumed) {
+    fill_source(300, 100'000);
+    leave_usable(0);
+    const std::uint64_t round = move_for(Milliseconds{500});
+    for (std::uint64_t i = 0; i < round; ++i) ASSERT_TRUE(client_.get(1, "to", false));
+    broker_.advance(Milliseconds{5000});
+    EXPECT_EQ(ready("from"), 300 - round);
+}
+
 TEST_P(MoveOnFullVolume, AMoveFinishesIfItsRestFitsAfterTheWait) {
     fill_source(120, 100'000);
     leave_usable(10'000'000);

@@ -265,11 +265,13 @@ TEST_P(LargeRemoteLoss, AMoveWaitsForItsTargetAndEndsIfThatDoesNotReply) {
     EXPECT_EQ(reply.outcome, AdminOutcome::unavailable);
     EXPECT_EQ(reply.text, "0 moved and 60 left, because the node of a target does not reply");
     EXPECT_EQ(std::pair(reply.count, reply.left), std::pair(0ul, 60ul));
+    const AdminReply repeated = cluster.node(0).administer(
+        MoveMessages{.vhost = "/", .queue = "q", .to = MoveMessages::To::nowhere});
+    EXPECT_GT(repeated.count, 30u);
+    EXPECT_EQ(repeated.left, 60 - repeated.count);
     cluster.unstall_all();
     cluster.run();
-    const std::uint64_t stayed = cluster.node(0).queue("q").messages_ready;
-    EXPECT_GT(stayed, 30u);
-    EXPECT_EQ(cluster.node(1).queue("target").messages_ready, 60 - stayed);
+    EXPECT_EQ(cluster.node(1).queue("target").messages_ready, 60 - repeated.count);
 }
 
 TEST_P(LargeRemoteLoss, OnlyTheFullVolumeOfItsTargetEndsAMove) {

@@ -51,6 +51,7 @@ private:
     void on_stream_due(Queue&) override {}
     bool move(RemoteMoves, const Queue&, storage::Seq, const MessagePtr&) override { return false; }
     bool has_room_in_transit(const Queue&) const override { return true; }
+    std::uint64_t count_overdue(const Queue&) const override { return 0; }
     AlarmState alarm_at(const QueueEntry&) const override { return {}; }
     bool is_down(const QueueEntry&) const override { return false; }
 };
