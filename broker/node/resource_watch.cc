@@ -13,6 +13,8 @@ namespace {
 constexpr Milliseconds kInterval{1000};
 /// Other programs can fill the volume of an idle node.
 constexpr Milliseconds kIdleCheckInterval{5000};
+/// The store takes space some time after its data was counted, and a waiting move must learn that.
+constexpr Milliseconds kFullVolumeInterval{25};
 constexpr Milliseconds kPersistentAlarm{10'000};
 
 /// Looked at whenever a quarter of the memory that is left could have been read, or this part of the disk: an octet that was read may be
@@ -46,7 +48,8 @@ ResourceWatch::ResourceWatch(
           trim();
           check();
           if (alarm_.memory && hooks_.on_memory_short) ask_for_relief();
-      }) {
+      }),
+      full_volume_timer_(loop, [this] { report(with_usable_bytes(alarm_)); }) {
     check_soon();
 }
 
@@ -71,15 +74,19 @@ void ResourceWatch::check() {
     count_own_memory();
     AlarmState alarm = check_disk();
     alarm.disk_is_full = alarm.disk && hooks_.store_lacks_spare && hooks_.store_lacks_spare();
+    alarm.memory = memory_is_short();
+    alarm.spares_small = alarm.memory && spares_small();
+    alarm.spares_links = alarm.memory && spares_links();
+    report(with_usable_bytes(alarm));
+    schedule();
+}
+
+AlarmState ResourceWatch::with_usable_bytes(AlarmState alarm) const {
     // Each change is sent to the other nodes, so the figure is coarse.
     constexpr std::uint64_t kStepBytes = std::uint64_t{1} << 20;
     if (alarm.disk_is_full)
         alarm.disk_usable_bytes = hooks_.store_usable_bytes() / kStepBytes * kStepBytes;
-    alarm.memory = memory_is_short();
-    alarm.spares_small = alarm.memory && spares_small();
-    alarm.spares_links = alarm.memory && spares_links();
-    report(alarm);
-    schedule();
+    return alarm;
 }
 
 void ResourceWatch::schedule() {
@@ -180,6 +187,10 @@ AlarmState ResourceWatch::check_disk() {
 }
 
 void ResourceWatch::report(AlarmState now_on) {
+    if (now_on.disk_is_full) {
+        const Milliseconds now = clock_.now().monotonic;
+        full_volume_timer_.arm_at_latest(now + kFullVolumeInterval, now);
+    }
     if (now_on == alarm_) return;
     if (now_on.memory != alarm_.memory)
         log_.log(

@@ -103,6 +103,7 @@ private:
     void schedule();
     /// Returns the fields of the alarm that are about the disk.
     AlarmState check_disk();
+    AlarmState with_usable_bytes(AlarmState alarm) const;
     bool spares_small() const;
     bool spares_links() const;
     void report(AlarmState now_on);
@@ -113,6 +114,8 @@ private:
     LogSink& log_;
     Hooks hooks_;
     LoopTimer timer_;
+    /// It measures the usable bytes of a full volume between the checks.
+    LoopTimer full_volume_timer_;
     AlarmState alarm_;
     /// What may be read before the disk could be short.
     std::uint64_t disk_left_bytes_ = 0;

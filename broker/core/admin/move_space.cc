@@ -13,6 +13,7 @@ constexpr std::uint64_t kStayingBytesMax = kRoundBytes / 8;
 constexpr std::uint64_t kMoveMarginBytes = std::uint64_t{4} << 20;
 /// Each node measures its volume in this time.
 constexpr Milliseconds kSpaceWait{3000};
+constexpr Milliseconds kQuestionInterval{100};
 
 /// `alarm` is that of the target's nodes. A copy that is not stored needs the disk only to be paged
 /// out, which cannot wait if memory is short.
@@ -21,13 +22,6 @@ bool takes_scarce_space(AlarmState alarm, QueueEntry& target, const Message& cop
     Route route;
     route.add(target);
     return alarm.memory || (target.persistent && (copy.persistent() || route.keeps_all()));
-}
-
-/// Returns how many messages the queue has, or the largest number if this node cannot tell.
-std::uint64_t count_backlog(const QueueEntry& queue) {
-    const std::uint64_t stored = queue.record() ? queue.record()->count() : 0;
-    if (!queue.here) return queue.record() ? stored : UINT64_MAX;
-    return std::max<std::uint64_t>(stored, queue.here->order.ready() + queue.here->unacked);
 }
 
 }  // namespace
@@ -53,14 +47,28 @@ bool MoveSpace::is_lacking(const Queue& source, std::uint64_t rest) const {
 void MoveSpace::update(const Queue& source, std::uint64_t rest) {
     note_room();
     if (has_run_out() && estimate_bytes(source, rest) < measure_room().value_or(0)) begin_round();
-    if (!is_lacking(source, rest))
+    if (!is_lacking(source, rest)) {
         deadline_.reset();
-    else if (!deadline_)
+    } else if (!deadline_) {
         deadline_ = core_.now.monotonic + kSpaceWait;
+        // The target's node must first report what the round has cost.
+        next_question_ = core_.now.monotonic + kQuestionInterval;
+    } else if (next_question_ <= core_.now.monotonic) {
+        ask_for_backlogs();
+    }
+}
+
+void MoveSpace::ask_for_backlogs() {
+    next_question_ = core_.now.monotonic + kQuestionInterval;
+    for (const auto& [uid, copies] : round_.copies)
+        if (const QueueEntry* const target = core_.topology.find_entry(uid))
+            mover_.ask_for_backlog(*target);
 }
 
 std::optional<Milliseconds> MoveSpace::awaited_until() const {
-    return deadline_ && core_.now.monotonic < *deadline_ ? deadline_ : std::nullopt;
+    if (!deadline_) return std::nullopt;
+    const Milliseconds until = std::min(*deadline_, next_question_);
+    return core_.now.monotonic < until ? std::optional(until) : std::nullopt;
 }
 
 bool MoveSpace::is_relieved() const {
@@ -69,8 +77,11 @@ bool MoveSpace::is_relieved() const {
     for (const auto& [uid, copies] : round_.copies) {
         const QueueEntry* const target = core_.topology.find_entry(uid);
         if (!target) continue;
-        staying_bytes +=
-            copies.bytes / copies.count * std::min(copies.count, count_backlog(*target));
+        // Such a node writes each copy to its journal, where consumed ones can stay for long.
+        const bool is_elsewhere = !target->here && !target->record();
+        if (is_elsewhere && measure_room().value_or(kRoundBytes) < kRoundBytes) return false;
+        const std::uint64_t backlog = mover_.count_backlog(*target).value_or(copies.count);
+        staying_bytes += copies.bytes / copies.count * std::min(copies.count, backlog);
     }
     return staying_bytes <= kStayingBytesMax;
 }

@@ -3,7 +3,8 @@
 //
 // On a full volume, a move works in rounds. A round may copy 8 MiB, or more while the rest of the
 // move seems to fit. The move then waits for new measurements of the volume. It gets another round
-// if the rest fits then, or as soon as consumers have taken the copies.
+// if the rest fits then, or as soon as consumers have taken the copies. A target of which this node
+// has no replica must also have room for that round.
 #pragma once
 
 #include "broker/core/context/core_context.h"
@@ -24,14 +25,14 @@ public:
     bool is_lacking(const Queue& source, std::uint64_t rest) const;
     /// Begins or ends the wait for space.
     void update(const Queue& source, std::uint64_t rest);
-    /// Returns the end of the wait, while the move waits.
+    /// Returns the time of the next update, while the move waits.
     std::optional<Milliseconds> awaited_until() const;
     /// Returns true if the move waits, and its targets have passed nearly all copies on to
     /// consumers. No copy may be in transit.
     bool is_relieved() const;
     void begin_round() { round_ = {}; }
     /// Returns true if the wait has brought no space.
-    bool has_run_out() const { return deadline_ && !awaited_until(); }
+    bool has_run_out() const { return deadline_ && *deadline_ <= core_.now.monotonic; }
 
 private:
     struct Copies {
@@ -56,12 +57,14 @@ private:
     /// Returns the size of the copies that fit on the target's volume, if that is full.
     std::optional<std::uint64_t> measure_room() const;
     void note_room();
+    void ask_for_backlogs();
     std::uint64_t estimate_bytes(const Queue& source, std::uint64_t rest) const;
 
     const CoreContext& core_;
     const MessageMover& mover_;
     Round round_;
     std::optional<Milliseconds> deadline_;
+    Milliseconds next_question_{0};
 };
 
 }  // namespace lvt::broker

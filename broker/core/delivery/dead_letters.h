@@ -26,6 +26,10 @@ public:
     virtual AlarmState alarm_at(const QueueEntry& target) const = 0;
     /// Counts the queue's messages in transit whose operator's move has had no answer for long.
     virtual std::uint64_t count_overdue(const Queue& from) const = 0;
+    /// Returns how many messages the queue has. Without a replica of it, this node knows that only
+    /// from an answer to ask_for_backlog() that is newer than the last copy's arrival.
+    virtual std::optional<std::uint64_t> count_backlog(const QueueEntry& target) const = 0;
+    virtual void ask_for_backlog(const QueueEntry& target) const = 0;
 
 protected:
     ~MessageMover() = default;

@@ -240,6 +240,9 @@ inline constexpr ByteView kApplied = "applied";
 inline constexpr ByteView kLevelKnown = "level";
 /// From version 0.5.0 on, this follows the PeerAlarm of a node whose volume is nearly full.
 inline constexpr ByteView kDiskCritical = "disk-critical";
+/// From version 0.5.0 on, a move that waits for space asks how many messages its target has.
+inline constexpr ByteView kAsksBacklog = "asks-backlog";
+inline constexpr ByteView kBacklog = "backlog";
 
 /// Type on the wire = index + 1. Sessions are those of the node that has the client. Shadows hear of the effects named here only.
 using PeerItem = std::variant<

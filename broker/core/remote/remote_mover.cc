@@ -6,12 +6,26 @@
 #include "broker/core/remote/forwarded_publishes.h"
 #include "broker/core/remote/outbox.h"
 #include "protocol/base/assert.h"
+#include "protocol/base/parse_number.h"
+
+#include <fmt/format.h>
 
 #include <algorithm>
 #include <iterator>
 #include <tuple>
 
 namespace lvt::broker {
+
+namespace {
+
+std::optional<std::uint64_t> count_own_backlog(const QueueEntry& queue) {
+    if (!queue.here && !queue.record()) return std::nullopt;
+    const std::uint64_t stored = queue.record() ? queue.record()->count() : 0;
+    const std::uint64_t served = queue.here ? queue.here->order.ready() + queue.here->unacked : 0;
+    return std::max(stored, served);
+}
+
+}  // namespace
 
 bool RemoteMover::move(
     RemoteMoves moves, const Queue& from, storage::Seq seq, const MessagePtr& message) {
@@ -76,6 +90,34 @@ AlarmState RemoteMover::alarm_of(cluster::NodeId node) const {
     if (node == core_.node.id) return core_.own_alarm;
     const RemoteNode* const peer = peers_.reachable(node);
     return peer ? peer->alarm : AlarmState{};
+}
+
+std::optional<std::uint64_t> RemoteMover::count_backlog(const QueueEntry& target) const {
+    if (const auto own = count_own_backlog(target)) return own;
+    const auto found = backlogs_.find(target.uid);
+    return found == backlogs_.end() ? std::nullopt : std::optional(found->second);
+}
+
+void RemoteMover::ask_for_backlog(const QueueEntry& target) const {
+    RemoteNode* const peer = count_own_backlog(target) ? nullptr : peers_.reachable_home(target);
+    if (peer) send_aside(*peer, core_.pool, kAsksBacklog, std::to_string(target.uid.value()));
+}
+
+bool RemoteMover::take_backlog_item(RemoteNode& peer, const PeerItem& item) {
+    const auto* const aside = std::get_if<PeerDirectReply>(&item);
+    if (!aside || (aside->name != kAsksBacklog && aside->name != kBacklog)) return false;
+    const ByteView text = aside->vhost;
+    const std::size_t space = text.find(' ');
+    const storage::QueueUid uid(parse_number<std::uint64_t>(text.substr(0, space)).value_or(0));
+    const QueueEntry* const queue = core_.topology.find_entry(uid);
+    if (!queue) return true;
+    if (aside->name == kBacklog) {
+        if (const auto count = parse_number<std::uint64_t>(text.substr(space + 1)))
+            backlogs_[uid] = *count;
+    } else if (const auto count = count_own_backlog(*queue)) {
+        send_aside(peer, core_.pool, kBacklog, fmt::format("{} {}", uid.value(), *count));
+    }
+    return true;
 }
 
 void RemoteMover::move_to(cluster::NodeId node, RemoteMove move) {
@@ -164,6 +206,7 @@ void RemoteMover::forward_waiting(RemoteNode& peer) {
 
 void RemoteMover::follow_topology() {
     if (std::exchange(topology_epoch_, core_.topology.epoch()) == core_.topology.epoch()) return;
+    backlogs_.clear();
     std::vector<cluster::NodeId> outdated;
     for (const auto& [node, queues] : awaited_queues_) {
         const auto is_elsewhere = [this, at = node](storage::QueueUid uid) {
@@ -208,6 +251,7 @@ void RemoteMover::forward_move(RemoteMove move) {
 }
 
 void RemoteMover::settle_move(const RemoteMove& move) {
+    for (const storage::QueueUid uid : move.queues) backlogs_.erase(uid);
     if (!move.original) return;
     RemoteMove::Original& original = *move.original;
     // A node that wakes up may store a copy in a queue that has been deleted meanwhile.

@@ -50,6 +50,7 @@ leveret_test(core_cluster_test
         delivery/deduplication_test.cc
         delivery/table_test.cc
         remote/cluster_limits_test.cc
+        remote/move_to_full_node_test.cc
         remote/remote_links_test.cc
         remote/remote_loss_test.cc
         remote/remote_queue_test.cc

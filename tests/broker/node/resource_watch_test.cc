@@ -82,6 +82,26 @@ TEST(ResourceWatch, KeepsCheckingWhenNoClientIsConnected) {
 }
 
 /// A quota may be used up although the volume has room.
+TEST(ResourceWatch, MeasuresAFullVolumeBetweenItsChecks) {
+    EventLoop loop;
+    const SystemClock clock;
+    NullLogSink log;
+    int checks = 0;
+    int measurements = 0;
+    ResourceWatch::Hooks hooks;
+    hooks.anyone_connected = [] { return false; };
+    hooks.before_check = [&] { ++checks; };
+    hooks.store_is_full = hooks.store_lacks_spare = [] { return true; };
+    hooks.store_usable_bytes = [&] { return std::uint64_t{1} << (20 + ++measurements); };
+    hooks.on_alarm = [&](AlarmState) {
+        if (measurements == 5) loop.stop();
+    };
+    ResourceWatch watch({}, loop, clock, log, hooks);
+    loop.run();
+    EXPECT_EQ(watch.alarm().disk_usable_bytes, std::uint64_t{1} << 25);
+    EXPECT_LT(checks, measurements);
+}
+
 TEST(ResourceWatch, AStoreWithoutRoomIsTheDiskAlarm) {
     EventLoop loop;
     SystemClock clock;
