@@ -21,6 +21,11 @@ constexpr const char* kNoReply = "the node of a target does not reply";
 constexpr Milliseconds kFailoverTimeout = 3 * kLeaderTimeout;
 constexpr std::uint64_t kMovingBytesMax = 2 * 1024 * 1024;
 
+Milliseconds overdue_at(const MoveProgress& progress) {
+    return progress.changed_at +
+           (progress.has_replicated_target ? kFailoverTimeout : kLeaderTimeout);
+}
+
 const QueuedMessage* find_resident(const Queue& queue, Seq seq) {
     const QueuedMessage* const entry = queue.order.find_from(seq);
     return entry && entry->seq == seq ? entry : nullptr;
@@ -59,10 +64,12 @@ bool MoveJob::step(Queue& queue) {
         has_examined_all_ = true;
     }
     if (is_stalled()) {
+        find_other_moves(queue);
         // The source has the only copy of the messages in transit, so it must not seem empty.
         moved_ -= progress_->in_transit;
         left_ += progress_->in_transit;
         failure_ = find_obstacle();
+        leave_unmoved_by_others(queue);
         return true;
     }
     if (!has_examined_all_)
@@ -70,16 +77,37 @@ bool MoveJob::step(Queue& queue) {
             request_.positions.empty() ? step_in_order(queue) : step_by_position(queue);
     if (!has_examined_all_ || progress_->bytes_in_transit > 0 || progress_->returned > 0)
         return false;
-    leave_overdue(queue);
+    find_other_moves(queue);
+    if (others_awaited_until()) return false;
+    leave_unmoved_by_others(queue);
     return true;
 }
 
-/// A script that repeats a failed move must not take the source for empty.
-void MoveJob::leave_overdue(const Queue& queue) {
+void MoveJob::find_other_moves(const Queue& queue) {
     const bool moves_all = request_.positions.empty() && moved_ < request_.count;
-    const std::uint64_t overdue = moves_all ? letters_.mover().count_overdue(queue) : 0;
-    left_ += overdue;
-    if (overdue > 0 && failure_.empty()) failure_ = kNoReply;
+    if (!moves_all || !others_.empty()) return;
+    others_ = letters_.mover().find_moves(queue);
+    others_.erase(progress_);
+}
+
+std::optional<Milliseconds> MoveJob::others_awaited_until() const {
+    for (const auto& other : others_)
+        if (other->in_transit > 0 && core_.now.monotonic < overdue_at(*other))
+            return overdue_at(*other);
+    return std::nullopt;
+}
+
+/// A script that repeats a move must not take the source for empty.
+void MoveJob::leave_unmoved_by_others(const Queue& queue) {
+    const auto was_rejected = [](const auto& other) { return !other->rejecting.empty(); };
+    if (left_ == 0 && count_rest(queue) > 0 && std::ranges::any_of(others_, was_rejected)) {
+        left_ = count_rest(queue);
+        reason_ = "the target of another move has rejected some";
+    }
+    for (const auto& other : others_) {
+        left_ += other->in_transit;
+        if (other->in_transit > 0 && failure_.empty()) failure_ = kNoReply;
+    }
 }
 
 const char* MoveJob::find_obstacle() const {
@@ -95,7 +123,7 @@ bool MoveJob::are_copies_consumed() const {
 
 bool MoveJob::is_waiting() const {
     if (is_stalled()) return false;
-    if (has_examined_all_) return progress_->bytes_in_transit > 0;
+    if (has_examined_all_) return progress_->bytes_in_transit > 0 || others_awaited_until();
     if (space_.awaited_until() && !are_copies_consumed()) return true;
     // Throttled publishers resume at the same backlog, so neither side starves the other.
     return progress_->bytes_in_transit >= kMovingBytesMax || paging_.holds_up() ||
@@ -104,8 +132,7 @@ bool MoveJob::is_waiting() const {
 
 std::optional<Milliseconds> MoveJob::deadline() const {
     if (const std::optional<Milliseconds> until = space_.awaited_until()) return until;
-    if (progress_->bytes_in_transit == 0) return std::nullopt;
-    return progress_->changed_at + (has_replicated_target_ ? kFailoverTimeout : kLeaderTimeout);
+    return progress_->bytes_in_transit > 0 ? overdue_at(*progress_) : others_awaited_until();
 }
 
 bool MoveJob::is_stalled() const {
@@ -229,7 +256,7 @@ bool MoveJob::move(Queue& queue, const QueuedMessage& entry) {
     ++moved_;
     if (!to.queue) return core_.settle(queue, taken.seq, message), true;
     core_.output.grown_bytes += copy->charge();
-    has_replicated_target_ |= to.queue->replicated;
+    progress_->has_replicated_target |= to.queue->replicated;
     space_.count_copy(*to.queue, *copy);
     letters_.send(queue, taken, copy, *to.queue, progress_);
     return true;

@@ -53,8 +53,12 @@ private:
     bool move(Queue& queue, const QueuedMessage& entry);
     Target target_of(const Queue& queue, const Message& message);
     void leave(std::string reason);
-    /// Counts the messages that an earlier, failed move still has in transit as left.
-    void leave_overdue(const Queue& queue);
+    /// Sets others_ once, if this move would have taken their messages too.
+    void find_other_moves(const Queue& queue);
+    /// Returns a future time, if another move has messages in transit that may still arrive.
+    std::optional<Milliseconds> others_awaited_until() const;
+    /// Counts the messages that other moves have taken but not delivered as left.
+    void leave_unmoved_by_others(const Queue& queue);
 
     CoreContext& core_;
     Paging& paging_;
@@ -65,7 +69,6 @@ private:
     const storage::Seq end_;
     QueueScan scan_;
     bool has_examined_all_ = false;
-    bool has_replicated_target_ = false;
     /// All positions of the request before this index have been examined.
     std::size_t next_position_ = 0;
     std::shared_ptr<const PagedPeek> peek_;
@@ -73,6 +76,8 @@ private:
     std::set<storage::PageId> searched_;
     TurnWork work_;
     const std::shared_ptr<MoveProgress> progress_ = std::make_shared<MoveProgress>();
+    /// These moves had messages of the queue in transit when this one had done its own work.
+    MovesInTransit others_;
     MoveSpace space_;
     std::uint64_t moved_ = 0;
     std::uint64_t left_ = 0;

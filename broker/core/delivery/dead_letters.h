@@ -24,9 +24,9 @@ public:
     /// Returns the alarm of the node whose disk space limits the queue. Of its replicas, that is
     /// the leader, or the fullest one that a majority needs.
     virtual AlarmState alarm_at(const QueueEntry& target) const = 0;
-    /// Counts the queue's messages in transit whose operator's move has had no answer for long.
-    virtual std::uint64_t count_overdue(const Queue& from) const = 0;
-    /// Returns how many messages the queue has. Without a replica of it, this node knows that only
+    /// Returns the operators' moves that have messages of the queue in transit.
+    virtual MovesInTransit find_moves(const Queue& from) const = 0;
+    /// Returns how many messages the queue has. Unless it is the leader, this node knows that only
     /// from an answer to ask_for_backlog() that is newer than the last copy's arrival.
     virtual std::optional<std::uint64_t> count_backlog(const QueueEntry& target) const = 0;
     virtual void ask_for_backlog(const QueueEntry& target) const = 0;

@@ -52,10 +52,12 @@ struct MoveProgress {
     std::uint64_t bytes_in_transit = 0;
     /// This is the monotonic time of the latest send or answer.
     Milliseconds changed_at{0};
+    bool has_replicated_target = false;
     /// It has the targets that have rejected messages, which are back in their source.
     std::set<storage::QueueUid> rejecting;
     std::uint64_t returned = 0;
 };
+using MovesInTransit = std::set<std::shared_ptr<const MoveProgress>>;
 
 /// A message that this node gives to queues of another one, and settles when they have it: a dead letter, a delayed message.
 struct RemoteMove {

@@ -93,13 +93,14 @@ AlarmState RemoteMover::alarm_of(cluster::NodeId node) const {
 }
 
 std::optional<std::uint64_t> RemoteMover::count_backlog(const QueueEntry& target) const {
-    if (const auto own = count_own_backlog(target)) return own;
+    // A follower's count lags, so it serves only if the leader is too old to answer.
+    if (target.here || !core_.peer_levels.contains(target.server)) return count_own_backlog(target);
     const auto found = backlogs_.find(target.uid);
     return found == backlogs_.end() ? std::nullopt : std::optional(found->second);
 }
 
 void RemoteMover::ask_for_backlog(const QueueEntry& target) const {
-    RemoteNode* const peer = count_own_backlog(target) ? nullptr : peers_.reachable_home(target);
+    RemoteNode* const peer = target.here ? nullptr : peers_.reachable_home(target);
     if (peer) send_aside(*peer, core_.pool, kAsksBacklog, std::to_string(target.uid.value()));
 }
 
@@ -114,7 +115,7 @@ bool RemoteMover::take_backlog_item(RemoteNode& peer, const PeerItem& item) {
     if (aside->name == kBacklog) {
         if (const auto count = parse_number<std::uint64_t>(text.substr(space + 1)))
             backlogs_[uid] = *count;
-    } else if (const auto count = count_own_backlog(*queue)) {
+    } else if (const auto count = queue->here ? count_own_backlog(*queue) : std::nullopt) {
         send_aside(peer, core_.pool, kBacklog, fmt::format("{} {}", uid.value(), *count));
     }
     return true;
@@ -160,14 +161,13 @@ std::map<storage::QueueUid, SeqSet> RemoteMover::unsettled_originals() const {
     return out;
 }
 
-std::uint64_t RemoteMover::count_overdue(const Queue& from) const {
-    if (from.in_transit == 0) return 0;
-    std::uint64_t count = 0;
+MovesInTransit RemoteMover::find_moves(const Queue& from) const {
+    if (from.in_transit == 0) return {};
+    MovesInTransit moves;
     for_each_original([&](const RemoteMove::Original& one) {
-        if (one.queue != from.uid || !one.progress) return;
-        if (one.progress->changed_at + kLeaderTimeout <= core_.now.monotonic) ++count;
+        if (one.queue == from.uid && one.progress) moves.insert(one.progress);
     });
-    return count;
+    return moves;
 }
 
 void RemoteMover::send_move(RemoteNode& peer, RemoteMove move) {

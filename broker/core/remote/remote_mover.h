@@ -32,7 +32,7 @@ public:
     bool has_room_in_transit(const Queue& from) const override;
     bool is_down(const QueueEntry& target) const override;
     AlarmState alarm_at(const QueueEntry& target) const override;
-    std::uint64_t count_overdue(const Queue& from) const override;
+    MovesInTransit find_moves(const Queue& from) const override;
     std::optional<std::uint64_t> count_backlog(const QueueEntry& target) const override;
     void ask_for_backlog(const QueueEntry& target) const override;
     /// Returns true if the item asks for a backlog or reports one.

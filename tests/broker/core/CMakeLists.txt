@@ -51,6 +51,7 @@ leveret_test(core_cluster_test
         delivery/table_test.cc
         remote/cluster_limits_test.cc
         remote/move_to_full_node_test.cc
+        remote/overlapping_moves_test.cc
         remote/remote_links_test.cc
         remote/remote_loss_test.cc
         remote/remote_queue_test.cc

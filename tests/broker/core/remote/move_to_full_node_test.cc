@@ -67,6 +67,34 @@ TEST_P(MoveToFullNode, UnacknowledgedCopiesDoNotCountAsConsumed) {
     EXPECT_EQ(count_left(), 300 - round);
 }
 
+TEST_P(MoveToFullNode, AFollowerLearnsTheBacklogOfItsTargetFromTheLeader) {
+    SimClusterOptions three = replicating_options();
+    three.exact_timers = false;
+    SimCluster nodes(three);
+    SimClient& worker = nodes.client(0);
+    declare(worker, "target", {});
+    const Topology& topology = nodes.node(0).core().topology();
+    const cluster::NodeId leader = topology.find_vhost("/")->find_queue("target")->server;
+    const std::size_t follower = leader.value() % 3;
+    SimClient& client = nodes.client(follower);
+    client.declare_queue(1, "source", false);
+    for (int i = 0; i < 300; ++i) client.publish(1, "", "source", Bytes(100'000, 'x'));
+    nodes.advance(Milliseconds{200});
+    for (std::size_t node = 0; node < 3; ++node) {
+        nodes.node(node).core().on_alarm(
+            {.disk = true, .disk_is_critical = true, .disk_is_full = true},
+            nodes.node(node).clock().now());
+    }
+    nodes.advance(Milliseconds{50});
+    nodes.node(follower).begin(MoveMessages{.vhost = "/", .queue = "source", .target = "target"});
+    nodes.advance(Milliseconds{1000});
+    const std::uint64_t round = 300 - nodes.node(follower).queue("source").messages_ready;
+    EXPECT_EQ(round, 84u);
+    for (std::uint64_t i = 0; i < round; ++i) ASSERT_TRUE(worker.get(1, "target", true));
+    nodes.advance(Milliseconds{5000});
+    EXPECT_EQ(nodes.node(follower).queue("source").messages_ready, 300 - 2 * round);
+}
+
 TEST_P(MoveToFullNode, OnlyTheFullVolumeOfItsTargetEndsAMove) {
     SimClient& home = cluster.client(0);
     cluster.client(1).declare_queue(1, "away");

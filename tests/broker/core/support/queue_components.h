@@ -51,7 +51,7 @@ private:
     void on_stream_due(Queue&) override {}
     bool move(RemoteMoves, const Queue&, storage::Seq, const MessagePtr&) override { return false; }
     bool has_room_in_transit(const Queue&) const override { return true; }
-    std::uint64_t count_overdue(const Queue&) const override { return 0; }
+    MovesInTransit find_moves(const Queue&) const override { return {}; }
     std::optional<std::uint64_t> count_backlog(const QueueEntry&) const override { return {}; }
     void ask_for_backlog(const QueueEntry&) const override {}
     AlarmState alarm_at(const QueueEntry&) const override { return {}; }

@@ -153,6 +153,8 @@ public:
     AdminReply administer(AdminRequest request);
     /// The same without waiting for the answer.
     void begin(AdminRequest request);
+    /// Returns the answers that have come since the last begin().
+    const std::vector<AdminAnswer>& answers() const { return answers_; }
     /// False: commits wait until sync().
     void set_auto_sync(bool on) { auto_sync_ = on; }
     void sync() { store_.sync(); }
