@@ -1,10 +1,12 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(leveret VERSION 0.5.0 LANGUAGES C CXX)
 
-set(CMAKE_C_STANDARD 11)
-set(CMAKE_CXX_STANDARD 20)
+set(CMAKE_C_STANDARD 23)
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+# Leveret has no modules, and CMake cannot group the sources that it scans for them.
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 
 # A project that takes Leveret in by FetchContent or add_subdirectory gets leveret::leveret and nothing else.
 option(LEVERET_PROGRAM "Build the executable, and what an installation needs" ${PROJECT_IS_TOP_LEVEL})
@@ -53,12 +55,10 @@ endif()
 # g++ looks through its memory for garbage each time that has doubled. To start later takes 6 % less time and 130 MB more.
 add_compile_options($<$<COMPILE_LANG_AND_ID:CXX,GNU>:--param=ggc-min-heapsize=524288>)
 
-# Most compilers reject a header that was precompiled at another level of optimisation. g++ 12 does
-# not, and later versions for x86-64 object only to these two options, which -O2 turns on.
+# Most compilers reject a header that was precompiled at another level of optimisation. g++ for
+# x86-64 objects only to these two options, which -O2 turns on.
 set(levels_share_headers OFF)
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
-    set(levels_share_headers ON)
-elseif(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_SYSTEM_PROCESSOR STREQUAL x86_64)
     add_compile_options("$<$<COMPILE_LANGUAGE:CXX>:-munroll-only-small-loops;-mvzeroupper>")
     set(levels_share_headers ON)
 endif()
@@ -76,10 +76,9 @@ if(PROJECT_IS_TOP_LEVEL AND fmt_VERSION VERSION_LESS 11)
 endif()
 
 add_library(leveret_warnings INTERFACE)
-# g++ 12 warns of impossible overlaps wherever strings are added (its bug 105651), and takes a group's sources for headers.
+# g++ takes a group's sources for headers.
 target_compile_options(leveret_warnings INTERFACE
     -Wall -Wextra -Wpedantic -Wno-missing-field-initializers
-    $<$<CXX_COMPILER_ID:GNU>:-Wno-restrict>
     $<$<AND:$<COMPILE_LANG_AND_ID:CXX,GNU>,$<BOOL:${LEVERET_GROUPS}>>:-Wno-subobject-linkage>)
 
 # Asio and Beast consist of inline functions. If a host program had another version of them, the

@@ -24,7 +24,7 @@ find_package(SQLite3 QUIET)
 if(ZMQ_LIBRARY AND SQLite3_FOUND)
     add_executable(embedded_bench micro/embedded_bench.cc)
     target_link_libraries(embedded_bench PRIVATE
-        leveret_app ${ZMQ_LIBRARY} SQLite::SQLite3 benchmark::benchmark leveret_warnings)
+        leveret_app ${ZMQ_LIBRARY} SQLite3::SQLite3 benchmark::benchmark leveret_warnings)
 endif()
 
 add_executable(floor floor.cc)

@@ -6,13 +6,6 @@ set(LEVERET_RAFT_SOURCE "" CACHE PATH
 
 set(leveret_unmet "")
 
-# CMake reads variables such as BOOST_ROOT, and from version 3.30 on it has no module for Boost.
-foreach(policy CMP0144 CMP0167)
-    if(POLICY ${policy})
-        cmake_policy(SET ${policy} NEW)
-    endif()
-endforeach()
-
 # leveret_need(NAME VERSION LOWEST HIGHEST PACKAGE): VERSION is empty if the library is missing.
 # HIGHEST includes all versions that start with it. PACKAGE is Debian's name.
 function(leveret_need name version lowest highest package)
@@ -80,9 +73,9 @@ macro(leveret_package name lowest highest package)
     leveret_need(${name} "${found}" ${lowest} ${highest} "${package}")
 endmacro()
 
-if((CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 12)
-        OR (CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 14))
-    string(APPEND leveret_unmet "\n  g++ 12, clang 14 or a later one is needed, "
+if((CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
+        OR (CMAKE_CXX_COMPILER_ID STREQUAL "Clang" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 22))
+    string(APPEND leveret_unmet "\n  g++ 16, clang 22 or a later one is needed, "
         "but ${CMAKE_CXX_COMPILER} is ${CMAKE_CXX_COMPILER_VERSION}")
 endif()
 

@@ -26,7 +26,8 @@ if [[ $system == bookworm ]] || { [[ $system == apt ]] && grep -qs '^12' /etc/de
 fi
 readonly boost
 
-# What the broker needs, and what its tests and benchmarks need besides.
+# What the broker needs, and what its tests and benchmarks need besides. Where Debian's CMake and
+# g++ are too old, newer ones must come first on the path (see install_toolchain).
 readonly tool_packages=(cmake ninja-build g++ ccache)
 readonly library_packages=(
     "libboost$boost-dev" "libboost-json$boost-dev" librocksdb-dev libssl-dev libpcre2-dev
@@ -56,15 +57,9 @@ readonly service_packages=(
 readonly browser_packages=(chromium chromium-driver python3-selenium)
 readonly test_packages=("${client_packages[@]}" "${service_packages[@]}" "${browser_packages[@]}")
 readonly package_packages=(python3 dpkg-dev lintian "${java_packages[@]}")
-# Debian 12's default clang cannot capture a structured binding.
-fuzz_suffix=
-[[ $system != bookworm ]] || fuzz_suffix=-22
-readonly fuzz_packages=("clang$fuzz_suffix" "libclang-rt$fuzz_suffix-dev" "llvm$fuzz_suffix")
-# CI runs on Debian 12, whose default clang-tidy takes four times as long.
-clang_tidy='clang-tidy'
-[[ $system != bookworm ]] || clang_tidy='clang-tidy-22'
-readonly lint_packages=(git clang-format "$clang_tidy" flake8 mypy shellcheck python3-pytest nodejs)
-readonly arm64_packages=(g++-aarch64-linux-gnu qemu-user)
+readonly fuzz_packages=(clang-22 libclang-rt-22-dev llvm-22)
+readonly lint_packages=(git clang-format clang-tidy-22 flake8 mypy shellcheck python3-pytest nodejs)
+readonly arm64_packages=(clang-22 g++-aarch64-linux-gnu qemu-user)
 
 can_be_root() { [[ $(id -u) -eq 0 ]] || command -v sudo >/dev/null; }
 
@@ -110,9 +105,9 @@ is_offered() {
 # Fails with a list unless the programs that build Leveret are there.
 require_tools() {
     local missing=() compiler=${CXX:-c++}
-    command -v cmake >/dev/null || missing+=("CMake 3.25 or a later one")
+    command -v cmake >/dev/null || missing+=("CMake 4.4 or a later one")
     command -v ninja >/dev/null || missing+=("Ninja 1.11 or a later one")
-    command -v "${compiler%% *}" >/dev/null || missing+=("g++ 12, clang 14 or a later one")
+    command -v "${compiler%% *}" >/dev/null || missing+=("g++ 16, clang 22 or a later one")
     [[ ${#missing[@]} -gt 0 ]] || return 0
     printf 'dev: %s is needed, but it is missing\n' "${missing[@]}" >&2
     echo "dev: docs/install.md lists the libraries too, under 'Build from source'" >&2

@@ -42,7 +42,7 @@ constexpr std::array<Table, 8> kTables = make_tables();
 std::uint64_t word_at(const char* at) {
     std::uint64_t word;
     std::memcpy(&word, at, sizeof word);
-    return std::endian::native == std::endian::big ? __builtin_bswap64(word) : word;
+    return std::endian::native == std::endian::big ? std::byteswap(word) : word;
 }
 
 std::uint32_t advance_by_tables(std::uint32_t state, const char* at, std::size_t size) {

@@ -11,9 +11,7 @@ namespace {
 std::function<void(OwnedFd)> on_loop(EventLoop& loop, const std::function<void(OwnedFd)>& take) {
     if (!take) return nullptr;
     return [&loop, take](OwnedFd socket) {
-        // A posted function must be copyable.
-        auto shared = std::make_shared<OwnedFd>(std::move(socket));
-        loop.post([take, shared] { take(std::move(*shared)); });
+        loop.post([take, socket = std::move(socket)]() mutable { take(std::move(socket)); });
     };
 }
 

@@ -48,10 +48,8 @@ void ClusterServer::Node::make_membership() {
 }
 
 void ClusterServer::Node::propose(std::vector<ProposalRequest> proposals) {
-    // What a loop takes must be copyable.
-    auto shared = std::make_shared<std::vector<ProposalRequest>>(std::move(proposals));
-    loop_.post([this, shared] {
-        for (ProposalRequest& one : *shared) proposals_->add(one.number, std::move(one.command));
+    loop_.post([this, proposals = std::move(proposals)]() mutable {
+        for (ProposalRequest& one : proposals) proposals_->add(one.number, std::move(one.command));
         serve();
     });
 }

@@ -119,9 +119,8 @@ void ClientPorts::start() {
     for (const auto& lane : lanes_) lane->start();
     if (!handshakes_) return;
     handshakes_->start([this](Arrival arrival) {
-        // A posted function must be copyable.
-        auto shared = std::make_shared<Arrival>(std::move(arrival));
-        node_.thread->loop().post([this, shared] { hand_over(std::move(*shared)); });
+        node_.thread->loop().post(
+            [this, arrival = std::move(arrival)]() mutable { hand_over(std::move(arrival)); });
     });
 }
 

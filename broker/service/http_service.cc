@@ -75,9 +75,8 @@ void HttpService::start_thread(const char* name) {
             parts_.log,
             parts_.on_fatal);
         handshakes_->start([this](Arrival arrival) {
-            // A posted function must be copyable.
-            auto shared = std::make_shared<Arrival>(std::move(arrival));
-            parts_.loop.post([this, shared] { adopt(std::move(*shared)); });
+            parts_.loop.post(
+                [this, arrival = std::move(arrival)]() mutable { adopt(std::move(arrival)); });
         });
     }
     if (!late_) accept_soon();

@@ -10,6 +10,7 @@ if(LEVERET_RAFT_SOURCE)
         target_include_directories(leveret_libraft SYSTEM PUBLIC
             $<BUILD_INTERFACE:${CMAKE_CURRENT_BINARY_DIR}/libraft/include>)
     endif()
+    set_target_properties(leveret_libraft PROPERTIES C_STANDARD 11)
     target_compile_options(leveret_libraft PRIVATE -w -UNDEBUG)
     target_compile_definitions(leveret_libraft PRIVATE _GNU_SOURCE)
 endif()

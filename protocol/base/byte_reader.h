@@ -14,17 +14,12 @@ template <std::unsigned_integral T>
 inline T load_big_endian(const char* from) {
     T value;
     std::memcpy(&value, from, sizeof value);
-    if constexpr (sizeof(T) == 1) return value;
-    else if constexpr (sizeof(T) == 2) return __builtin_bswap16(value);
-    else if constexpr (sizeof(T) == 4) return __builtin_bswap32(value);
-    else return __builtin_bswap64(value);
+    return std::byteswap(value);
 }
 
 template <std::unsigned_integral T>
 inline void store_big_endian(char* to, T value) {
-    if constexpr (sizeof(T) == 2) value = __builtin_bswap16(value);
-    else if constexpr (sizeof(T) == 4) value = __builtin_bswap32(value);
-    else if constexpr (sizeof(T) == 8) value = __builtin_bswap64(value);
+    value = std::byteswap(value);
     std::memcpy(to, &value, sizeof value);
 }
 

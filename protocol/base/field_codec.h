@@ -38,9 +38,7 @@ public:
     }
     template <class Enum>
     requires std::is_enum_v<Enum>
-    void operator()(const Enum& value) {
-        (*this)(static_cast<std::underlying_type_t<Enum>>(value));
-    }
+    void operator()(const Enum& value) { (*this)(std::to_underlying(value)); }
     template <class Tag, class Value>
     void operator()(const StrongId<Tag, Value>& value) {
         (*this)(value.value());

@@ -99,7 +99,7 @@ def check_unit(root: Path, unit: Unit, tools: bytes) -> str:
     only = json.dumps([{"name": f"/{file}"} for file in unit.files])
     command = [PROGRAM, "--quiet", f"--config-file={root / '.clang-tidy'}",
                f"--line-filter={only}", str(source), "--",
-               "-std=c11" if is_c else "-std=c++20", "-w", "-ferror-limit=0", *unit.options]
+               "-std=c23" if is_c else "-std=c++23", "-w", "-ferror-limit=0", *unit.options]
     invocation = tools + json.dumps(command).replace(str(root), "").encode()
     cache = Path(os.environ.get("LEVERET_CACHE") or root / BUILD) / "clang-tidy"
     passed = cache / digest_of(root, unit, invocation)

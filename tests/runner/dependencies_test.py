@@ -69,7 +69,7 @@ class Systems(unittest.TestCase):
     def test_another_system_lists_the_missing_tools(self):
         calls, said = self.build("ID=arch\n", without={"cmake", "c++"}, code=1)
         self.assertEqual("", calls)
-        self.assertRegex(said, r"CMake 3.25 .* missing\n.*g[+][+] 12.* missing\n")
+        self.assertRegex(said, r"CMake 4.4 .* missing\n.*g[+][+] 16.* missing\n")
 
 
 class Ranges(unittest.TestCase):

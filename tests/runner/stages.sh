@@ -35,8 +35,7 @@ sanitizer_options() {
     export TSAN_OPTIONS=halt_on_error=1:second_deadlock_stack=1
 }
 
-# The ThreadSanitizer of g++ 12 cannot map its shadow memory if the kernel randomises addresses
-# widely.
+# ThreadSanitizer may be unable to map its shadow memory if the kernel randomises addresses widely.
 without_aslr() {
     if setarch "$(uname -m)" -R true 2>/dev/null; then
         ctest_prefix=(setarch "$(uname -m)" -R)

@@ -15,10 +15,10 @@ constexpr int kFaults = 5;
 constexpr std::size_t kMessagesPerFault = 40;
 
 /// Declares the queue, and returns the node of its next client, which is often the queue's own.
-const Node& declare(Cluster& cluster, const Bytes& queue, amqp::Table arguments = {}) {
+const Node* declare(Cluster& cluster, const Bytes& queue, amqp::Table arguments = {}) {
     const Node& home = cluster.any_node();
     cluster.declare(queue, home, cluster.chance(2), std::move(arguments));
-    return cluster.chance(3) ? home : cluster.any_node();
+    return cluster.chance(3) ? &home : &cluster.any_node();
 }
 
 void add_flow(Cluster& cluster, const Bytes& queue) {
@@ -34,8 +34,8 @@ void add_flow(Cluster& cluster, const Bytes& queue) {
         arguments.add_long("x-message-ttl", 20).add_string("x-dead-letter-exchange", "");
         arguments.add_string("x-dead-letter-routing-key", last);
     }
-    const Node& first = declare(cluster, queue, std::move(arguments));
-    const Node& second = flow.ledger.has_mover ? declare(cluster, last) : first;
+    const Node& first = *declare(cluster, queue, std::move(arguments));
+    const Node& second = flow.ledger.has_mover ? *declare(cluster, last) : first;
     if (route == Route::worker) cluster.add(make_embedded_worker(first, queue, last));
     cluster.add(
         cluster.chance(2) ? make_stomp_publisher(cluster.nodes, flow, cluster.chance(2))

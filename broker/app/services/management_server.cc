@@ -60,10 +60,8 @@ public:
         add_server(options, *api_);
         // The control socket has a server of its own, whose connections other clients cannot use up.
         node_.serve_http_owner = [this, &server = add_server(options, *api_)](OwnedFd socket) {
-            // A posted function must be copyable.
-            auto shared = std::make_shared<OwnedFd>(std::move(socket));
-            loop().post([&server, shared] {
-                server.adopt(std::move(*shared), {"control socket", true, true});
+            loop().post([&server, socket = std::move(socket)]() mutable {
+                server.adopt(std::move(socket), {"control socket", true, true});
             });
         };
         if (!node_.member) return;

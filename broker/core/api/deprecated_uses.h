@@ -21,7 +21,6 @@ struct DeprecatedUses {
         /// This is the client property `product`.
         Bytes product;
 
-        // NOLINTNEXTLINE(modernize-use-nullptr): clang-tidy 14 misreads the comparison with 0.
         auto operator<=>(const Client&) const = default;
     };
     struct Use {

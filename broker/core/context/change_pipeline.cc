@@ -144,9 +144,10 @@ bool ChangePipeline::needs_pending_change(
 
 ChangePipeline::Verdict ChangePipeline::admit_in_order() {
     // The empty name stands for a new queue, or for the one that was declared last.
-    if (admitted_ && std::ranges::any_of(admitted_->names, &Bytes::empty, &Name::second))
+    if (!admitted_ || std::ranges::any_of(admitted_->names, &Bytes::empty, &Name::second)) {
         admitted_.reset();
-    if (!admitted_) return pending_.effects == kNoEffect ? Verdict::runs : Verdict::waits;
+        return pending_.effects == kNoEffect ? Verdict::runs : Verdict::waits;
+    }
     const auto is_pending = [this](const Name& name) { return pending_.names.contains(name); };
     const bool depends = std::ranges::any_of(admitted_->names, is_pending) ||
                          (admitted_->depends_on & pending_.effects) != 0;

@@ -209,11 +209,11 @@ void HandshakeThread::stop_and_join() {
 }
 
 void HandshakeThread::take(Arrival arrival, bool proxied, std::shared_ptr<TlsContext> context) {
-    // What is posted must be copyable; it is closed with the loop if the call never runs.
-    auto shared = std::make_shared<Arrival>(std::move(arrival));
-    loop_.post([this, shared, proxied, context = std::move(context)] {
-        begin(std::make_shared<Guest>(*this, std::move(*shared), proxied, context));
-    });
+    // The socket is closed with the loop if the call never runs.
+    loop_.post(
+        [this, arrival = std::move(arrival), proxied, context = std::move(context)]() mutable {
+            begin(std::make_shared<Guest>(*this, std::move(arrival), proxied, context));
+        });
 }
 
 void HandshakeThread::drop_all() {

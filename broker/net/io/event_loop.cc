@@ -57,7 +57,7 @@ void EventLoop::run_until(const std::function<bool()>& done) {
 
 void EventLoop::stop() { impl_->context.stop(); }
 
-void EventLoop::post(std::function<void()> handler) {
+void EventLoop::post(std::move_only_function<void()> handler) {
     asio::post(impl_->context, std::move(handler));
 }
 

@@ -36,7 +36,7 @@ public:
     /// Any thread. Handlers that have not run are dropped with the loop.
     void stop();
     /// Any thread. Runs in run(), in the order of posting.
-    void post(std::function<void()> handler);
+    void post(std::move_only_function<void()> handler);
 
 private:
     friend class WatchedSocket;

@@ -69,13 +69,11 @@ void CoreThread::run_turn(const std::function<void(Core&, Time)>& action) {
 }
 
 void CoreThread::submit_inner(std::size_t inner_lane, CommandBatch batch) {
-    // What a loop takes must be copyable.
-    auto shared = std::make_shared<CommandBatch>(std::move(batch));
-    loop_.post([this, inner_lane, shared] {
+    loop_.post([this, inner_lane, batch = std::move(batch)]() mutable {
         const Time now = clock_.now();
-        if (const std::uint64_t bytes = published_bytes(*shared); bytes > 0 && on_growth_)
+        if (const std::uint64_t bytes = published_bytes(batch); bytes > 0 && on_growth_)
             on_growth_(bytes);
-        apply(index_of_inner(inner_lane), *shared, now);
+        apply(index_of_inner(inner_lane), batch, now);
         end_of_turn(now);
     });
 }

@@ -87,9 +87,9 @@ void Lane::advertise(const Bytes& cluster_name) {
 
 void Lane::adopt(Arrival&& arrival) {
     if (is_inline()) return open_session(std::move(arrival));
-    // What is posted must be copyable; it is closed with the loop if the call never runs.
-    auto shared = std::make_shared<Arrival>(std::move(arrival));
-    context_.loop.post([this, shared] { open_session(std::move(*shared)); });
+    // The socket is closed with the loop if the call never runs.
+    context_.loop.post(
+        [this, arrival = std::move(arrival)]() mutable { open_session(std::move(arrival)); });
 }
 
 void Lane::open_session(Arrival&& arrival) {

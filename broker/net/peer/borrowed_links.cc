@@ -34,10 +34,9 @@ std::uint64_t BorrowedLinks::open(const std::string& host, std::uint16_t port) {
 bool BorrowedLinks::take_opened(std::uint64_t lenders_link) {
     const auto dialled = dialling_.extract(lenders_link);
     if (!dialled) return false;
-    // A posted function must be copyable.
-    auto detached = std::make_shared<DetachedLink>(lender_.detach(lenders_link));
-    loop_.post(
-        [this, detached, link = dialled.mapped()] { adopt(link, std::move(*detached), true); });
+    loop_.post([this, detached = lender_.detach(lenders_link), link = dialled.mapped()]() mutable {
+        adopt(link, std::move(detached), true);
+    });
     return true;
 }
 

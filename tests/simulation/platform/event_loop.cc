@@ -41,7 +41,9 @@ void EventLoop::run_until(const std::function<bool()>& done) { ASSERT(done()); }
 
 void EventLoop::stop() { impl_->is_stopped = true; }
 
-void EventLoop::post(std::function<void()> handler) { impl_->ready.push_back(std::move(handler)); }
+void EventLoop::post(std::move_only_function<void()> handler) {
+    impl_->ready.push_back(std::move(handler));
+}
 
 void run_guarded(EventLoop& loop, const FatalHandler&) { loop.run(); }
 

@@ -91,7 +91,7 @@ bool Platform::run_handlers() {
         if (loop.ready.empty()) continue;
         running = loop.host;
         for (auto count = 1 + below(16); count > 0 && !loop.ready.empty(); --count) {
-            const std::function<void()> handler = std::move(loop.ready.front());
+            auto handler = std::move(loop.ready.front());
             loop.ready.pop_front();
             handler();
             if (loop.is_stopped) break;

@@ -44,7 +44,7 @@ struct Host {
 struct Loop {
     Host* host = nullptr;
     bool is_stopped = false;
-    std::deque<std::function<void()>> ready;
+    std::deque<std::move_only_function<void()>> ready;
     std::multimap<Milliseconds, std::function<void()>> later;
 };
 
