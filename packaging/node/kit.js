@@ -10,10 +10,6 @@ const { fromProtocol, parseMessage, toProtocol, waiting, withNulls } = require('
 /** @import * as Api from './index.d.ts' */
 /** @import { KitProcess } from './kit_process.js' */
 
-// Compilers that translate `await using` for older versions of Node.js use the registered symbols.
-/** @type {typeof Symbol.asyncDispose} */
-const asyncDispose = Symbol.asyncDispose ?? Symbol.for('Symbol.asyncDispose');
-
 /** @type {Record<string, number>} */
 const MILLISECONDS = { days: 864e5, hours: 36e5, minutes: 6e4, seconds: 1e3, milliseconds: 1 };
 
@@ -205,7 +201,7 @@ class TestBroker {
             if (!found) throw new KitError(`a reset has removed the rule ${id}`, 'not_found');
             return found.fired;
         };
-        return { id, fired, release, [asyncDispose]: release };
+        return { id, fired, release, [Symbol.asyncDispose]: release };
     }
 
     /** @type {Api.TestBroker['block']} */
@@ -263,7 +259,7 @@ class TestBroker {
         await this.#kit.close();
     }
 
-    [asyncDispose]() {
+    [Symbol.asyncDispose]() {
         return this.finish();
     }
 
