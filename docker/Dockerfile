@@ -6,10 +6,14 @@
 # instructions used here and no others.
 
 FROM debian:bookworm-slim AS build
+COPY --from=mambaorg/micromamba:2 /bin/micromamba /usr/local/bin/micromamba
+COPY packaging/install_toolchain /usr/local/sbin/install_toolchain
+RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates && install_toolchain
 COPY . /src
 WORKDIR /src
 RUN ./dev build leveret
 RUN strip build/release/bin/leveret
+RUN strip -o build/libstdc++.so.6 "$(g++ -print-file-name=libstdc++.so.6)"
 
 FROM debian:bookworm-slim
 # rabbitmqadmin is RabbitMQ's own, a script in Python, out of Debian's package.
@@ -25,6 +29,9 @@ RUN groupadd --system --gid 999 rabbitmq \
     && chown -R rabbitmq:rabbitmq /var/lib/rabbitmq /var/log/rabbitmq /etc/rabbitmq \
     && chmod 1777 /var/lib/rabbitmq /var/lib/rabbitmq/mnesia /var/log/rabbitmq
 COPY --from=build /src/build/release/bin/leveret /usr/local/bin/leveret
+# Debian's C++ runtime is older than the compiler.
+COPY --from=build /src/build/libstdc++.so.6 /usr/local/lib/libstdc++.so.6
+RUN ldconfig
 COPY docker/entrypoint /usr/local/bin/docker-entrypoint.sh
 COPY docker/image.conf /usr/local/share/leveret/image.conf
 # Under RabbitMQ's names, and where its images and Debian's package have them.

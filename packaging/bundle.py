@@ -16,7 +16,7 @@ import struct
 import subprocess
 from pathlib import Path
 
-from installed import ROOT
+from installed import CXX_RUNTIME, ROOT, owning_package, shared_libraries
 
 # These libraries come from the machine. Debian's libgcc_s would need glibc 2.35,
 # and every system that the manylinux standard covers has its own.
@@ -31,21 +31,17 @@ def _said(*command: str | Path) -> str:
 
 def _libraries(binary: Path) -> dict[str, Path]:
     """Name to file of each shared library that the loader takes for it."""
-    found = re.findall(r"^\s*(\S+) => (\S+)", _said("ldd", binary), re.M)
-    return {name: Path(path) for name, path in found
+    return {name: path for name, path in shared_libraries(binary).items()
             if not SYSTEM.match(name)}
 
 
 def _package(library: Path) -> str:
     """Debian's, which has the library's licence."""
-    path = str(library.resolve())
-    # What is in /usr/lib may be known as in /lib.
-    for name in (path, path.removeprefix("/usr")):
-        done = subprocess.run(["dpkg", "-S", name], text=True, check=False,
-                              capture_output=True)
-        if done.returncode == 0:
-            return done.stdout.split(":")[0]
-    raise RuntimeError(f"no package has {library}")
+    # Every version of the C++ runtime has the same licence.
+    package = "libstdc++6" if library.name == CXX_RUNTIME else owning_package(library)
+    if not package:
+        raise RuntimeError(f"no package has {library}")
+    return package
 
 
 def _copy_licenses(libraries: list[Path], target: Path) -> None:
@@ -101,7 +97,8 @@ def make_bundle(build: Path, target: Path) -> None:
     libraries = _libraries(built)
     for name, path in libraries.items():
         shutil.copy(path.resolve(), shared / name)
-    _allow_older_glibc(shared / "libstdc++.so.6", binary)
+    subprocess.run(["strip", shared / CXX_RUNTIME], check=True)
+    _allow_older_glibc(shared / CXX_RUNTIME, binary)
     _copy_licenses(list(libraries.values()), target / "licenses")
     elsewhere = [name for name, path in _libraries(binary).items()
                  if path.parent.resolve() != shared.resolve()]

@@ -41,6 +41,12 @@ class StartMessagesTest(unittest.TestCase):
         broker = Broker(self.data, env={"LD_PRELOAD": str(library)})
         self.assertRaisesRegex(RuntimeError, "(?s)exit 70.*assertion failed", broker.start)
 
+    def test_no_library_is_loaded_from_the_current_directory(self):
+        (self.directory / "libstdc++.so.6").write_text("This is not a library.")
+        done = subprocess.run([os.path.abspath(LEVERET), "--version"], cwd=self.directory,
+                              capture_output=True, text=True, check=False)
+        self.assertEqual(0, done.returncode, done.stderr)
+
     def refused_as_nobody(self):
         if os.geteuid() != 0:
             self.skipTest("only root can be somebody else")
