@@ -13,7 +13,7 @@ COPY . /src
 WORKDIR /src
 RUN ./dev build leveret
 RUN strip build/release/bin/leveret
-RUN strip -o build/libstdc++.so.6 "$(g++ -print-file-name=libstdc++.so.6)"
+RUN strip -o build/libstdc++.so.6 /opt/leveret-toolchain/gcc/lib/libstdc++.so.6
 
 FROM debian:bookworm-slim
 # rabbitmqadmin is RabbitMQ's own, a script in Python, out of Debian's package.
