@@ -13,7 +13,6 @@ COPY . /src
 WORKDIR /src
 RUN ./dev build leveret
 RUN strip build/release/bin/leveret
-RUN strip -o build/libstdc++.so.6 /opt/leveret-toolchain/gcc/lib/libstdc++.so.6
 
 FROM debian:bookworm-slim
 # rabbitmqadmin is RabbitMQ's own, a script in Python, out of Debian's package.
@@ -29,9 +28,6 @@ RUN groupadd --system --gid 999 rabbitmq \
     && chown -R rabbitmq:rabbitmq /var/lib/rabbitmq /var/log/rabbitmq /etc/rabbitmq \
     && chmod 1777 /var/lib/rabbitmq /var/lib/rabbitmq/mnesia /var/log/rabbitmq
 COPY --from=build /src/build/release/bin/leveret /usr/local/bin/leveret
-# Debian's C++ runtime is older than the compiler.
-COPY --from=build /src/build/libstdc++.so.6 /usr/local/lib/libstdc++.so.6
-RUN ldconfig
 COPY docker/entrypoint /usr/local/bin/docker-entrypoint.sh
 COPY docker/image.conf /usr/local/share/leveret/image.conf
 # Under RabbitMQ's names, and where its images and Debian's package have them.

@@ -1,20 +1,11 @@
 # What packages need of the build; ./dev package makes them.
 
-# leveret_search_libraries(TARGET FOLDER...): the build has the same search path as an installation.
-# CMake would otherwise pad it with an empty entry, which stands for the current directory.
-function(leveret_search_libraries target)
-    set_property(TARGET ${target} APPEND PROPERTY INSTALL_RPATH ${ARGN})
-    set_target_properties(${target} PROPERTIES
-        BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH_USE_LINK_PATH ON)
-endfunction()
-
-# Wheels and npm packages have the binary's libraries beside it. A Debian package has a folder for
-# the compiler's C++ runtime. DT_RPATH, the older tag, also holds for what these libraries need.
+# Wheels and npm packages have the binary's libraries beside it. DT_RPATH, the older tag, also holds
+# for what these libraries need. The build has the search path of an installation, because CMake
+# would otherwise pad it with an empty entry, which stands for the current directory.
 target_link_options(leveret PRIVATE LINKER:--disable-new-dtags)
-leveret_search_libraries(leveret "$ORIGIN/leveret.libs" "$ORIGIN/../lib/leveret")
-if(LEVERET_SHARED)
-    leveret_search_libraries(leveret_c "$ORIGIN/libleveret${PROJECT_VERSION_MAJOR}")
-endif()
+set_property(TARGET leveret APPEND PROPERTY INSTALL_RPATH "$ORIGIN/leveret.libs")
+set_target_properties(leveret PROPERTIES BUILD_WITH_INSTALL_RPATH ON INSTALL_RPATH_USE_LINK_PATH ON)
 target_sources(leveret PRIVATE arc4random.cc)
 # Not every compiler leaves out the libraries that the program does not call.
 target_link_options(leveret PRIVATE LINKER:--as-needed)

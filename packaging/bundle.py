@@ -16,11 +16,12 @@ import struct
 import subprocess
 from pathlib import Path
 
-from installed import CXX_RUNTIME, ROOT, owning_package, shared_libraries
+from installed import ROOT
 
 # These libraries come from the machine. Debian's libgcc_s would need glibc 2.35,
 # and every system that the manylinux standard covers has its own.
 SYSTEM = re.compile(r"(linux-vdso|ld-linux.*|lib(c|m|dl|rt|pthread|resolv|gcc_s))\.")
+CXX_RUNTIME = "libstdc++.so.6"
 COMMON = Path("/usr/share/common-licenses")
 
 
@@ -31,17 +32,24 @@ def _said(*command: str | Path) -> str:
 
 def _libraries(binary: Path) -> dict[str, Path]:
     """Name to file of each shared library that the loader takes for it."""
-    return {name: path for name, path in shared_libraries(binary).items()
+    found = re.findall(r"^\s*(\S+) => (\S+)", _said("ldd", binary), re.M)
+    return {name: Path(path) for name, path in found
             if not SYSTEM.match(name)}
 
 
 def _package(library: Path) -> str:
     """Debian's, which has the library's licence."""
-    # Every version of the C++ runtime has the same licence.
-    package = "libstdc++6" if library.name == CXX_RUNTIME else owning_package(library)
-    if not package:
-        raise RuntimeError(f"no package has {library}")
-    return package
+    # The compiler's C++ runtime may come from elsewhere, and has the same licence.
+    if library.name == CXX_RUNTIME:
+        return "libstdc++6"
+    path = str(library.resolve())
+    # What is in /usr/lib may be known as in /lib.
+    for name in (path, path.removeprefix("/usr")):
+        done = subprocess.run(["dpkg", "-S", name], text=True, check=False,
+                              capture_output=True)
+        if done.returncode == 0:
+            return done.stdout.split(":")[0]
+    raise RuntimeError(f"no package has {library}")
 
 
 def _copy_licenses(libraries: list[Path], target: Path) -> None:

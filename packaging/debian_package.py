@@ -19,8 +19,7 @@ import time
 from email.utils import formatdate, parseaddr
 from pathlib import Path
 
-from installed import (CXX_RUNTIME, ROOT, build_directory, install,
-                       owning_package, shared_libraries, version)
+from installed import ROOT, build_directory, install, version
 from manual import copy_manual, debian_changes
 
 DEBIAN = ROOT / "packaging/debian"
@@ -76,23 +75,6 @@ def architecture() -> str:
     return run("dpkg", "--print-architecture").strip()
 
 
-def add_runtime(binary: Path, root: Path, package: str) -> None:
-    """Adds the C++ runtime to the package, unless it is Debian's own."""
-    runtime = shared_libraries(binary)[CXX_RUNTIME]
-    if owning_package(runtime):
-        return
-    # dpkg-shlibdeps knows a package's own libraries by this folder.
-    (root / "DEBIAN").mkdir(exist_ok=True)
-    folder = root / "usr/lib" / package
-    folder.mkdir(parents=True, exist_ok=True)
-    run("strip", "-o", folder / CXX_RUNTIME, runtime)
-    (folder / CXX_RUNTIME).chmod(0o644)
-    documents = root / "usr/share/doc" / package
-    documents.mkdir(parents=True, exist_ok=True)
-    shutil.copy("/usr/share/doc/libstdc++6/copyright",
-                documents / "copyright.libstdc++")
-
-
 def needed_libraries(binary: Path) -> str:
     """The packages that the binary's shared libraries come from."""
     with tempfile.TemporaryDirectory() as source:
@@ -100,7 +82,7 @@ def needed_libraries(binary: Path) -> str:
         control.parent.mkdir()
         control.write_text(
             "Source: leveret\n\nPackage: leveret\nArchitecture: any\n")
-        # Debian's libgcc_s suffices, even if the loader prefers the compiler's.
+        # Debian's runtime libraries suffice, even if the loader prefers the compiler's.
         debians = f"-l/lib/{platform.machine()}-linux-gnu"
         said = run("dpkg-shlibdeps", "-O", debians, binary, cwd=Path(source))
     return said.strip().removeprefix("shlibs:Depends=")
@@ -129,7 +111,7 @@ def maintainer() -> str:
 
 def write_documents(root: Path, package: str) -> None:
     documents = root / "usr/share/doc" / package
-    documents.mkdir(parents=True, exist_ok=True)
+    documents.mkdir(parents=True)
     shutil.copy(DEBIAN / "copyright", documents)
     if package == "leveret":
         copy_manual(documents)
@@ -185,7 +167,6 @@ def pack_broker(build: Path, root: Path, output: Path) -> Path:
         if directory == "DEBIAN":
             (root / directory / name).chmod(0o755)
     (root / "DEBIAN/conffiles").write_text("/etc/leveret/leveret.conf\n")
-    add_runtime(root / "usr/bin/leveret", root, "leveret")
     libraries = needed_libraries(root / "usr/bin/leveret")
     control = BROKER.format(libraries=libraries)
     return pack(root, "leveret", control, output)
@@ -204,7 +185,6 @@ def pack_shared(build: Path, root: Path, output: Path) -> Path:
     (root / "DEBIAN/shlibs").write_text(
         f"libleveret {interface()} {package} (>= {version()})\n")
     (root / "DEBIAN/triggers").write_text("activate-noawait ldconfig\n")
-    add_runtime(library, root, package)
     control = SHARED.format(libraries=needed_libraries(library))
     return pack(root, package, control, output)
 

@@ -9,7 +9,6 @@ import sys
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[1]
-CXX_RUNTIME = "libstdc++.so.6"
 
 
 def version() -> str:
@@ -36,23 +35,3 @@ def install(build: Path, component: str, prefix: Path) -> None:
     subprocess.run(
         ["cmake", "--install", build, "--component", component,
          "--prefix", prefix, "--strip"], check=True, stdout=sys.stderr)
-
-
-def shared_libraries(binary: Path) -> dict[str, Path]:
-    """Returns the file of each library that the loader takes for it."""
-    listed = subprocess.run(["ldd", binary], check=True, text=True,
-                            stdout=subprocess.PIPE).stdout
-    return {name: Path(path) for name, path in
-            re.findall(r"^\s*(\S+) => (\S+)", listed, re.M)}
-
-
-def owning_package(file: Path) -> str | None:
-    """Returns the Debian package that has installed the file."""
-    path = str(file.resolve())
-    # What is in /usr/lib may be known as in /lib.
-    for name in (path, path.removeprefix("/usr")):
-        done = subprocess.run(["dpkg", "-S", name], text=True, check=False,
-                              capture_output=True)
-        if done.returncode == 0:
-            return done.stdout.split(":")[0]
-    return None

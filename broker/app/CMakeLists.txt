@@ -67,7 +67,8 @@ if(LEVERET_SHARED)
     file(CONFIGURE OUTPUT private_json.cc CONTENT "#include <boost/json/src.hpp>\n")
     # libleveret.so shows only the C and C++ interfaces.
     add_library(leveret_c SHARED
-        library/wrapped_symbols.cc ${CMAKE_CURRENT_BINARY_DIR}/private_json.cc)
+        library/older_runtime.cc library/wrapped_symbols.cc
+        ${CMAKE_CURRENT_BINARY_DIR}/private_json.cc)
     add_library(leveret::leveret ALIAS leveret_c)
     target_include_directories(leveret_c INTERFACE
         $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/broker/include>
@@ -107,6 +108,7 @@ leveret_library(leveret_spdlog COLD
     LIBRARIES leveret_config spdlog::spdlog)
 
 add_executable(leveret
+    library/older_runtime.cc
     process/background.cc
     process/doctor.cc
     process/hidden_arguments.cc

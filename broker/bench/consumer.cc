@@ -62,7 +62,7 @@ void Consumer::run() {
     }
     if (subscribed_ < intakes_.size()) control_.consumers_ready.count_down();
     progress_.done = true;
-    control_.worker_ended.release();
+    control_.worker_ended.count_down();
 }
 
 Result<void> Consumer::subscribe() {

@@ -141,7 +141,7 @@ void LoadRun::watch() {
     std::uint64_t last_move_ns = monotonic_ns();
     const auto patience = static_cast<std::uint64_t>(options_.drain_timeout_seconds * 1e9);
     for (int i = 0; !control_.abandon; ++i) {
-        (void)control_.worker_ended.try_acquire_for(kWatchInterval);
+        control_.worker_ended.wait_for_change(kWatchInterval);
         if (i % kWatchesPerMemorySample == 0) watch_memory();
         const std::uint64_t now = monotonic_ns();
         tell_progress(now);

@@ -56,7 +56,7 @@ void Producer::run() {
         outcome_ = connection_.close();
     }
     progress_.done = true;
-    control_.worker_ended.release();
+    control_.worker_ended.count_down();
 }
 
 std::size_t Producer::left() const {

@@ -94,6 +94,8 @@ class DebianRoot:
             shutil.copy(f"/usr/share/base-passwd/{name}.master",
                         self.path / "etc" / name)
         (self.path / "etc/hosts").write_text("127.0.0.1 localhost\n")
+        # A link may point to a newer library of this machine that no package has.
+        subprocess.run(["ldconfig", "-r", self.path], check=True)
 
     def _copy_files(self, names: list[str]) -> None:
         listed = subprocess.run(["dpkg", "-L", *names], check=True, text=True,

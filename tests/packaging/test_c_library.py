@@ -100,6 +100,14 @@ class CLibraryTest(unittest.TestCase):
         said = self.run_command(sys.executable, "-W", "ignore", "-c", program)
         self.assertEqual("Hello, world\n", said)
 
+    def test_in_a_host_that_has_loaded_debians_cxx_runtime(self) -> None:
+        files = self.run_command("dpkg", "-L", "libstdc++6").split()
+        runtime, = (file for file in files if re.search(r"/libstdc\+\+\.so\.6\.[\d.]+$", file))
+        program, = blocks("C, Go, Rust and others", "python")
+        said = self.run_command(
+            "env", f"LD_PRELOAD={runtime}", sys.executable, "-W", "ignore", "-c", program)
+        self.assertEqual("Hello, world\n", said)
+
     def run_c(self, program: str) -> str:
         (self.directory / "a.c").write_text(program)
         self.run_command(
