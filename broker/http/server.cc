@@ -23,6 +23,10 @@ Server::Server(broker::EventLoop& loop, const Clock& clock, ServerOptions option
 
 Server::~Server() { close(); }
 
+void Server::adopt(OwnedFd socket, Peer peer) {
+    adopt(std::move(socket), std::move(peer), nullptr);
+}
+
 void Server::adopt(OwnedFd socket, Peer peer, std::unique_ptr<broker::TlsStream> tls) {
     if (!connections_->handler) return;
     // A part of a long response must not wait for the acknowledgement of the previous one.

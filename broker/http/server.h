@@ -31,7 +31,8 @@ public:
     Server& operator=(const Server&) = delete;
 
     /// A connected stream socket, and its TLS once the handshake is done; null: the client speaks plainly.
-    void adopt(OwnedFd socket, Peer peer, std::unique_ptr<broker::TlsStream> tls = nullptr);
+    void adopt(OwnedFd socket, Peer peer, std::unique_ptr<broker::TlsStream> tls);
+    void adopt(OwnedFd socket, Peer peer);
     /// Ends all connections; answers that come later go nowhere.
     void close();
 
