@@ -33,7 +33,7 @@ case $1 in
     mkdir -p build/release/bin
     exec cp "%s" build/release/bin/leveret
     ;;
-*) exec /usr/bin/cmake "$@" ;;
+*) exec "%s" "$@" ;;
 esac
 """
 
@@ -42,6 +42,7 @@ def leave_out_compiler(directory: Path) -> str:
     """A PATH with a cmake, made in the directory, that compiles nothing."""
     cmake = directory / "cmake"
     directory.mkdir()
-    cmake.write_text(CMAKE % Path(os.environ["LEVERET_BUILD"], "bin/leveret"))
+    built = Path(os.environ["LEVERET_BUILD"], "bin/leveret")
+    cmake.write_text(CMAKE % (built, shutil.which("cmake")))
     cmake.chmod(0o755)
     return f"{directory}:{os.environ['PATH']}"

@@ -20,7 +20,7 @@ __attribute__((constructor)) static void map_faults(void) {
     const char* path = getenv("LEVERET_FAULTS");
     if (!path) abort();
     int fd = open(path, O_RDONLY | O_CLOEXEC);
-    void* mapped = mmap(NULL, 2 * sizeof *faults, PROT_READ, MAP_SHARED, fd, 0);
+    void* mapped = mmap(nullptr, 2 * sizeof *faults, PROT_READ, MAP_SHARED, fd, 0);
     if (mapped == MAP_FAILED) abort();
     close(fd);
     faults = mapped;
@@ -28,7 +28,7 @@ __attribute__((constructor)) static void map_faults(void) {
 
 // NOLINTBEGIN(readability-inconsistent-declaration-parameter-name): glibc uses reserved names.
 int fdatasync(int fd) {
-    while (faults && faults[0] != 0) poll(NULL, 0, 20);
+    while (faults && faults[0] != 0) poll(nullptr, 0, 20);
     return (int)syscall(SYS_fdatasync, fd);
 }
 

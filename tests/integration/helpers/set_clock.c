@@ -19,11 +19,11 @@ __attribute__((constructor)) static void begin(void) {
     const char *wanted = getenv("LEVERET_CLOCK");
     struct timespec now;
     syscall(SYS_clock_gettime, CLOCK_REALTIME, &now);
-    if (wanted) ahead_s = (time_t)strtoll(wanted, NULL, 10) - now.tv_sec;
+    if (wanted) ahead_s = (time_t)strtoll(wanted, nullptr, 10) - now.tv_sec;
     const char *step_file = getenv("LEVERET_CLOCK_STEP");
     if (!step_file) return;
     int fd = open(step_file, O_RDONLY | O_CLOEXEC);
-    void *mapped = mmap(NULL, sizeof *step_s, PROT_READ, MAP_SHARED, fd, 0);
+    void *mapped = mmap(nullptr, sizeof *step_s, PROT_READ, MAP_SHARED, fd, 0);
     if (mapped == MAP_FAILED) abort();
     close(fd);
     step_s = mapped;

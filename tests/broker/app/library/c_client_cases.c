@@ -23,9 +23,9 @@ static leveret_status send_text(leveret_client* client, const char* queue, const
     return leveret_publish(client, &message);
 }
 
-/* Returns NULL if no message arrives. */
+/* Returns nullptr if no message arrives. */
 static leveret_delivery* next_of(leveret_client* client, const char* queue) {
-    leveret_delivery* delivery = NULL;
+    leveret_delivery* delivery = nullptr;
     leveret_get(client, queue, kWaitMs, &delivery);
     return delivery;
 }
@@ -52,8 +52,8 @@ static bool same_fields(const leveret_field* sent, const leveret_field* got) {
 
 void check_properties_and_headers(leveret_client* client) {
     const leveret_field array[] = {
-        {NULL, LEVERET_INTEGER, .integer = -1}, {NULL, LEVERET_VOID}, {0}};
-    const leveret_field table[] = {{"list", LEVERET_ARRAY, .fields = array}, {0}};
+        {nullptr, LEVERET_INTEGER, .integer = -1}, {nullptr, LEVERET_VOID}, {}};
+    const leveret_field table[] = {{"list", LEVERET_ARRAY, .fields = array}, {}};
     const leveret_field headers[] = {
         {"boolean", LEVERET_BOOLEAN, .integer = 1},
         {"decimal", LEVERET_DECIMAL, .integer = 1999, .scale = 2},
@@ -61,7 +61,7 @@ void check_properties_and_headers(leveret_client* client) {
         {"string", LEVERET_STRING, .string = "a\0b", .size = 3},
         {"table", LEVERET_TABLE, .fields = table},
         {"time", LEVERET_TIMESTAMP, .integer = 1700000000},
-        {0}};
+        {}};
     const leveret_message sent = {
         .routing_key = "jobs",
         .transient = true,
@@ -84,7 +84,7 @@ void check_properties_and_headers(leveret_client* client) {
     const leveret_message* got = leveret_delivery_message(delivery);
     REQUIRE(same_fields(headers, got->headers));
     REQUIRE(leveret_find_field(got->headers, "real")->real == 0.5);
-    REQUIRE(leveret_find_field(got->headers, "absent") == NULL);
+    REQUIRE(leveret_find_field(got->headers, "absent") == nullptr);
     REQUIRE(same(got->exchange, "") && same(got->routing_key, "jobs") && got->transient);
     REQUIRE(same(got->content_type, "text/plain") && same(got->content_encoding, "utf-8"));
     REQUIRE(got->priority == 3 && got->timestamp == 17 && same(got->expiration, "3600000"));
@@ -99,8 +99,8 @@ void check_settlement(leveret_client* client) {
     const leveret_field arguments[] = {
         {"x-dead-letter-exchange", LEVERET_STRING},
         {"x-dead-letter-routing-key", LEVERET_STRING, .string = "jobs"},
-        {0}};
-    REQUIRE_OK(leveret_declare_queue(client, "first", 0, arguments, NULL));
+        {}};
+    REQUIRE_OK(leveret_declare_queue(client, "first", 0, arguments, nullptr));
     REQUIRE_OK(send_text(client, "first", "1"));
 
     leveret_delivery* delivery = next_of(client, "first");
@@ -114,17 +114,17 @@ void check_settlement(leveret_client* client) {
 
     delivery = next_of(client, "jobs");
     REQUIRE(has_body(delivery, "1"));
-    REQUIRE(leveret_find_field(leveret_delivery_message(delivery)->headers, "x-death") != NULL);
+    REQUIRE(leveret_find_field(leveret_delivery_message(delivery)->headers, "x-death") != nullptr);
     REQUIRE(leveret_ack(delivery));
     REQUIRE_OK(leveret_get(client, "jobs", 0, &delivery));
-    REQUIRE(delivery == NULL);
+    REQUIRE(delivery == nullptr);
 }
 
 void check_topology(leveret_client* client) {
     leveret_queue queue;
-    REQUIRE_OK(leveret_declare_queue(client, NULL, LEVERET_EXCLUSIVE, NULL, &queue));
-    REQUIRE_OK(leveret_declare_exchange(client, "events", "topic", LEVERET_TRANSIENT, NULL));
-    REQUIRE(leveret_declare_exchange(client, "events", "topic", 0, NULL) == LEVERET_INVALID);
+    REQUIRE_OK(leveret_declare_queue(client, nullptr, LEVERET_EXCLUSIVE, nullptr, &queue));
+    REQUIRE_OK(leveret_declare_exchange(client, "events", "topic", LEVERET_TRANSIENT, nullptr));
+    REQUIRE(leveret_declare_exchange(client, "events", "topic", 0, nullptr) == LEVERET_INVALID);
     const leveret_binding binding = {
         .exchange = "events", .queue = queue.name, .routing_key = "a.*"};
     REQUIRE_OK(leveret_bind(client, &binding));
@@ -141,9 +141,9 @@ void check_topology(leveret_client* client) {
     uint32_t removed = 0;
     REQUIRE_OK(leveret_purge_queue(client, queue.name, &removed));
     REQUIRE(removed == 1);
-    REQUIRE_OK(leveret_delete_queue(client, queue.name, NULL));
+    REQUIRE_OK(leveret_delete_queue(client, queue.name, nullptr));
     REQUIRE(leveret_queue_info(client, queue.name, &info) == LEVERET_NOT_FOUND);
-    REQUIRE(strstr(leveret_last_error(), queue.name) != NULL);
+    REQUIRE(strstr(leveret_last_error(), queue.name) != nullptr);
     REQUIRE_OK(leveret_delete_exchange(client, "events"));
     REQUIRE(leveret_publish(client, &event) == LEVERET_NOT_FOUND);
 }
@@ -178,11 +178,11 @@ static size_t await_value(struct Mailbox* box) {
 void check_consumer_and_callbacks(leveret_client* client) {
     static struct Mailbox results;
     static struct Mailbox jobs;
-    results = jobs = (struct Mailbox){0};
+    results = jobs = (struct Mailbox){};
     sem_init(&results.filled, 0, 0);
     sem_init(&jobs.filled, 0, 0);
-    leveret_consumer* consumer = NULL;
-    REQUIRE_OK(leveret_consume(client, "jobs", NULL, put_delivery, &jobs, &consumer));
+    leveret_consumer* consumer = nullptr;
+    REQUIRE_OK(leveret_consume(client, "jobs", nullptr, put_delivery, &jobs, &consumer));
 
     const leveret_message routable = text_for("jobs", "1");
     const leveret_message unroutable = text_for("nowhere", "2");
@@ -199,16 +199,16 @@ void check_consumer_and_callbacks(leveret_client* client) {
 }
 
 void check_stream(leveret_client* client) {
-    const leveret_field arguments[] = {{"x-queue-type", LEVERET_STRING, .string = "stream"}, {0}};
-    REQUIRE_OK(leveret_declare_queue(client, "log", 0, arguments, NULL));
+    const leveret_field arguments[] = {{"x-queue-type", LEVERET_STRING, .string = "stream"}, {}};
+    REQUIRE_OK(leveret_declare_queue(client, "log", 0, arguments, nullptr));
     REQUIRE_OK(send_text(client, "log", "zero"));
     REQUIRE_OK(send_text(client, "log", "one"));
 
     static struct Mailbox box;
-    box = (struct Mailbox){0};
+    box = (struct Mailbox){};
     sem_init(&box.filled, 0, 0);
     const leveret_consume_options options = {.offset = {.type = LEVERET_INTEGER, .integer = 1}};
-    leveret_consumer* consumer = NULL;
+    leveret_consumer* consumer = nullptr;
     REQUIRE_OK(leveret_consume(client, "log", &options, put_delivery, &box, &consumer));
     leveret_delivery* delivery = box.deliveries[await_value(&box)];
     REQUIRE(has_body(delivery, "one") && leveret_delivery_offset(delivery) == 1);
@@ -217,17 +217,17 @@ void check_stream(leveret_client* client) {
 }
 
 void check_transactions(leveret_client* client) {
-    REQUIRE_OK(leveret_declare_queue(client, "done", 0, NULL, NULL));
+    REQUIRE_OK(leveret_declare_queue(client, "done", 0, nullptr, nullptr));
     REQUIRE_OK(send_text(client, "jobs", "job"));
     static struct Mailbox box;
-    box = (struct Mailbox){0};
+    box = (struct Mailbox){};
     sem_init(&box.filled, 0, 0);
     const leveret_consume_options options = {.prefetch = 1, .transactional = true};
-    leveret_consumer* consumer = NULL;
+    leveret_consumer* consumer = nullptr;
     REQUIRE_OK(leveret_consume(client, "jobs", &options, put_delivery, &box, &consumer));
 
     const leveret_message result = text_for("done", "result");
-    leveret_transaction* transaction = NULL;
+    leveret_transaction* transaction = nullptr;
     REQUIRE_OK(leveret_begin(client, &transaction));
     REQUIRE_OK(leveret_transaction_publish(transaction, &result));
     leveret_rollback(transaction);
@@ -251,22 +251,24 @@ static bool refuses_headers(leveret_client* client, const leveret_field* headers
 }
 
 void check_wrong_arguments(leveret_client* client) {
-    REQUIRE(send_text(NULL, "jobs", "1") == LEVERET_INVALID);
-    REQUIRE(same(leveret_last_error(), "the client is NULL"));
-    REQUIRE(leveret_publish(client, NULL) == LEVERET_INVALID);
+    REQUIRE(send_text(nullptr, "jobs", "1") == LEVERET_INVALID);
+    REQUIRE(same(leveret_last_error(), "the client is nullptr"));
+    REQUIRE(leveret_publish(client, nullptr) == LEVERET_INVALID);
     REQUIRE(leveret_publish(client, &(leveret_message){.size = 1}) == LEVERET_INVALID);
-    REQUIRE(leveret_get(client, "jobs", 0, NULL) == LEVERET_INVALID);
-    REQUIRE(leveret_declare_queue(client, "q", LEVERET_INTERNAL, NULL, NULL) == LEVERET_INVALID);
-    leveret_consumer* consumer = NULL;
-    REQUIRE(leveret_consume(client, "jobs", NULL, NULL, NULL, &consumer) == LEVERET_INVALID);
-    REQUIRE(!leveret_ack(NULL));
+    REQUIRE(leveret_get(client, "jobs", 0, nullptr) == LEVERET_INVALID);
+    REQUIRE(
+        leveret_declare_queue(client, "q", LEVERET_INTERNAL, nullptr, nullptr) == LEVERET_INVALID);
+    leveret_consumer* consumer = nullptr;
+    REQUIRE(
+        leveret_consume(client, "jobs", nullptr, nullptr, nullptr, &consumer) == LEVERET_INVALID);
+    REQUIRE(!leveret_ack(nullptr));
 
-    REQUIRE(refuses_headers(client, (leveret_field[]){{NULL, LEVERET_VOID}, {0}}, "no name"));
-    REQUIRE(refuses_headers(client, (leveret_field[]){{"a", .integer = 1}, {0}}, "no type"));
-    REQUIRE(refuses_headers(client, (leveret_field[]){{"a", 15}, {0}}, "unknown type"));
-    const leveret_field decimal[] = {{"a", LEVERET_DECIMAL, .integer = INT64_MAX}, {0}};
+    REQUIRE(refuses_headers(client, (leveret_field[]){{nullptr, LEVERET_VOID}, {}}, "no name"));
+    REQUIRE(refuses_headers(client, (leveret_field[]){{"a", .integer = 1}, {}}, "no type"));
+    REQUIRE(refuses_headers(client, (leveret_field[]){{"a", 15}, {}}, "unknown type"));
+    const leveret_field decimal[] = {{"a", LEVERET_DECIMAL, .integer = INT64_MAX}, {}};
     REQUIRE(refuses_headers(client, decimal, "32 bits"));
-    leveret_field cycle[] = {{"a", LEVERET_TABLE}, {0}};
+    leveret_field cycle[] = {{"a", LEVERET_TABLE}, {}};
     cycle[0].fields = cycle;
     REQUIRE(refuses_headers(client, cycle, "too deeply"));
     REQUIRE_OK(send_text(client, "jobs", "the client still works"));
