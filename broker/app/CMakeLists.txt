@@ -8,6 +8,7 @@ add_library(leveret_app STATIC
     broker.cc
     broker_operations.cc
     embedding.cc
+    library/older_runtime.cc
     test_broker/api_checks.cc
     test_broker/api_relay.cc
     test_broker/reserved_port.cc
@@ -53,6 +54,8 @@ target_link_libraries(leveret_app PRIVATE
 set_target_properties(leveret_app PROPERTIES EXPORT_NAME static OUTPUT_NAME leveret)
 target_precompile_headers(leveret_app REUSE_FROM leveret_core_headers)
 leveret_cold(leveret_app)
+# As an object of its own, it is linked into every program that needs one of its functions.
+set_source_files_properties(library/older_runtime.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 
 # The C interface. The tests link it directly, so that it also runs under the sanitizers.
 add_library(leveret_c_interface OBJECT EXCLUDE_FROM_ALL
@@ -67,8 +70,7 @@ if(LEVERET_SHARED)
     file(CONFIGURE OUTPUT private_json.cc CONTENT "#include <boost/json/src.hpp>\n")
     # libleveret.so shows only the C and C++ interfaces.
     add_library(leveret_c SHARED
-        library/older_runtime.cc library/wrapped_symbols.cc
-        ${CMAKE_CURRENT_BINARY_DIR}/private_json.cc)
+        library/wrapped_symbols.cc ${CMAKE_CURRENT_BINARY_DIR}/private_json.cc)
     add_library(leveret::leveret ALIAS leveret_c)
     target_include_directories(leveret_c INTERFACE
         $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/broker/include>
@@ -108,7 +110,6 @@ leveret_library(leveret_spdlog COLD
     LIBRARIES leveret_config spdlog::spdlog)
 
 add_executable(leveret
-    library/older_runtime.cc
     process/background.cc
     process/doctor.cc
     process/hidden_arguments.cc

@@ -1,6 +1,7 @@
-// Code from GCC 16 calls three functions that Debian 12's C++ runtime lacks. The program and the
-// shared library define them, so that they run with the system's runtime. The library could not
-// bring a newer one, because a host such as Java or Node.js has loaded the system's before it.
+// Code from GCC 16 calls three functions that Debian 12's C++ runtime lacks. Leveret defines them,
+// so that it runs with the system's runtime. The shared library could not bring a newer one,
+// because a host such as Java or Node.js has loaded the system's before it. The definitions are
+// weak, because a host may link a static runtime that has them too.
 #include <cxxabi.h>
 
 #include <exception>
@@ -15,7 +16,7 @@
 template void std::string::_M_replace_cold(char*, size_type, const char*, size_type, size_type);
 
 /// The compiler calls it if an exception leaves a noexcept function.
-extern "C" [[noreturn]] void __cxa_call_terminate(void* exception) noexcept {
+extern "C" [[noreturn, gnu::weak]] void __cxa_call_terminate(void* exception) noexcept {
     // The handler of terminate() can then print the exception.
     if (exception) abi::__cxa_begin_catch(exception);
     std::terminate();
@@ -23,7 +24,7 @@ extern "C" [[noreturn]] void __cxa_call_terminate(void* exception) noexcept {
 
 namespace std {
 /// Nothing calls it. <iostream> refers to it to demand a runtime that initialises its own streams.
-void ios_base_library_init() {}
+[[gnu::weak]] void ios_base_library_init() {}
 }  // namespace std
 
 // NOLINTEND(bugprone-std-namespace-modification,readability-identifier-naming)
