@@ -252,7 +252,7 @@ static bool refuses_headers(leveret_client* client, const leveret_field* headers
 
 void check_wrong_arguments(leveret_client* client) {
     REQUIRE(send_text(nullptr, "jobs", "1") == LEVERET_INVALID);
-    REQUIRE(same(leveret_last_error(), "the client is nullptr"));
+    REQUIRE(same(leveret_last_error(), "the client is NULL"));
     REQUIRE(leveret_publish(client, nullptr) == LEVERET_INVALID);
     REQUIRE(leveret_publish(client, &(leveret_message){.size = 1}) == LEVERET_INVALID);
     REQUIRE(leveret_get(client, "jobs", 0, nullptr) == LEVERET_INVALID);
