@@ -136,7 +136,7 @@ void ClusterMember::run_turn(const std::function<void(Core&, Time)>& action) {
 
 void ClusterMember::add_group_hooks(ClusterHooks& hooks) {
     hooks.store = [this](GroupRecord record) {
-        // A posted function must be copyable.
+        // A std::function must be copyable.
         auto shared = std::make_shared<GroupRecord>(std::move(record));
         thread_.call([shared](Core& core, Time now) { core.store_group(std::move(*shared), now); });
     };

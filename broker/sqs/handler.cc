@@ -104,7 +104,7 @@ void Handler::report_health(http::Respond respond) {
 void Handler::handle(http::Request request, http::Respond respond) {
     if (request.verb == http::Verb::get && request.target == "/health")
         return report_health(std::move(respond));
-    // A posted function must be copyable.
+    // A std::function must be copyable.
     const auto call = std::make_shared<ApiCall>(ApiCall{
         read_request(request),
         read_signature(request),

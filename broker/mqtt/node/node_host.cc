@@ -130,7 +130,7 @@ bool NodeHost::has_paused(Milliseconds since, Milliseconds now) const {
 }
 
 void NodeHost::on_effects(EffectBatch& effects) {
-    // A posted function must be copyable.
+    // A std::function must be copyable.
     run([this, batch = std::make_shared<EffectBatch>(std::exchange(effects, {}))] {
         parts_.tables.on_effects(*batch);
         // A write may have made a will due, and a session may be idle now.

@@ -46,9 +46,11 @@ void BorrowedLinks::take_closed(std::uint64_t lenders_link) {
 }
 
 void BorrowedLinks::take_accepted(std::uint64_t lenders_link, cluster::LinkFrame first) {
-    auto detached = std::make_shared<DetachedLink>(lender_.detach(lenders_link));
-    detached->frames.push_front(std::move(first));
-    loop_.post([this, detached] { adopt(next_link_++, std::move(*detached), false); });
+    DetachedLink detached = lender_.detach(lenders_link);
+    detached.frames.push_front(std::move(first));
+    loop_.post([this, detached = std::move(detached)]() mutable {
+        adopt(next_link_++, std::move(detached), false);
+    });
 }
 
 void BorrowedLinks::adopt(std::uint64_t link, DetachedLink detached, bool is_dialled) {

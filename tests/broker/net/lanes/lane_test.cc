@@ -36,8 +36,9 @@ protected:
         secure_port_ = listen(make_line, true);
         amqp_port_ = listen(make_amqp_session, false);
         handshakes_.start([this](Arrival arrival) {
-            auto shared = std::make_shared<Arrival>(std::move(arrival));
-            thread_.loop().post([this, shared] { lane_->adopt(std::move(*shared)); });
+            thread_.loop().post([this, arrival = std::move(arrival)]() mutable {
+                lane_->adopt(std::move(arrival));
+            });
         });
         lane_->start();
         thread_.start([this] {
