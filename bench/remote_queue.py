@@ -1,11 +1,11 @@
 #!/usr/bin/python3
 """What it costs to use a queue through another node than its home.
 
-    bench/remote_queue.py [--seconds 4] [--rounds 2] [--only TEXT] [--tls] [--leveret PATH]
+    bench/remote_queue.py [--seconds 4] [--rounds 2] [--only TEXT] [--plain] [--leveret PATH]
 
 Two nodes of this machine form a cluster, the queues live at the first. `leveret bench` publishes and consumes at the first node, then at
 the second, where every message crosses the link twice; in the last cases it only publishes, and the queue is purged after each run.
-The nodes' CPU time a message, both together, says more than rates where others use the machine too. `--tls`: the link is encrypted.
+The nodes' CPU time a message, both together, says more than rates where others use the machine too. `--plain`: the link is not encrypted.
 """
 
 import argparse
@@ -45,12 +45,11 @@ def main():
     parser.add_argument("--seconds", default="4")
     parser.add_argument("--rounds", type=int, default=2)
     parser.add_argument("--only", default="", help="the cases whose names have this text")
-    parser.add_argument("--tls", action="store_true")
+    parser.add_argument("--plain", action="store_true")
     parser.add_argument("--leveret")
     options = parser.parse_args()
     if options.leveret:
         os.environ["LEVERET"] = options.leveret
-    from certificates import Authority  # pylint: disable=import-outside-toplevel
     from cluster_nodes import Cluster  # pylint: disable=import-outside-toplevel
     from leveret_broker import LEVERET  # pylint: disable=import-outside-toplevel
 
@@ -66,12 +65,8 @@ def main():
 
     with tempfile.TemporaryDirectory(prefix="leveret-remote-bench-") as directory:
         cluster = Cluster(Path(directory), 2, hint=2)
-        if options.tls:
-            authority = Authority(Path(directory))
-            certificate, key = authority.issue("node", rsa=True)
-            cluster.discovery += ["cluster.tls.mode=required", f"cluster.tls.keyfile={key}",
-                                  f"cluster.tls.certfile={certificate}",
-                                  f"cluster.tls.cacertfile={authority.file}"]
+        if options.plain:
+            cluster.discovery += ["cluster.tls.mode=off"]
         try:
             cluster.start()
             cluster.await_ready()

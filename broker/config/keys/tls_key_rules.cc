@@ -121,7 +121,7 @@ TlsConfig finished(TlsDraft& draft) {
 }
 
 std::string fault_of(const TlsConfig& config) {
-    if (config.identity.certfile.empty())
+    if (config.identity.certfile.empty() && !config.between_nodes)
         return fmt::format("{}.certfile: a TLS listener needs it", config.key);
     if (config.verify_peer && config.cacertfile.empty())
         return fmt::format("{}.cacertfile: verify_peer needs it", config.key);

@@ -99,8 +99,8 @@ Result<std::optional<Assignment>> links_listener(
         return Error{
             ErrorKind::invalid,
             fmt::format(
-                "environment {}: -proto_dist inet_tls: links between nodes are encrypted here by "
-                "cluster.tls.mode = required",
+                "environment {}: -proto_dist inet_tls: nodes check each other's certificates here "
+                "with cluster.tls.mode = required",
                 encrypted_by)};
     if (draft.links_ip.empty()) return nothing;
     ListenAddress bound{"::", kDefaultPeerPort};
@@ -120,29 +120,27 @@ Result<std::optional<Assignment>> links_listener(
 
 Result<LinkTlsConfig> finish_link_tls(
     Draft& draft, const SettingMap& settings, const TlsConfig& clients) {
-    LinkTlsConfig out{draft.link_tls_mode.value_or(LinkTlsMode::off), finished(draft.link_tls)};
-    const auto first = settings.lower_bound("cluster.tls.");
-    if (!draft.link_tls_mode && first != settings.end() && first->first.starts_with("cluster.tls."))
-        return Error{
-            ErrorKind::invalid,
-            fmt::format(
-                "{}: {}: has no effect without cluster.tls.mode = optional or required",
-                first->second.source,
-                first->first)};
+    LinkTlsConfig out{
+        draft.link_tls_mode.value_or(LinkTlsMode::required), finished(draft.link_tls)};
     if (out.mode == LinkTlsMode::off) return out;
     TlsConfig& tls = out.tls;
     tls.between_nodes = true;
     // Both ends are Leveret nodes, which support TLS 1.3.
     tls.tls_1_2 = false;
-    tls.fail_if_no_peer_cert = tls.verify_peer;
+    // The files for clients need not suit peers, so they count only where peers are configured.
+    const TlsConfig lender = source_of(settings, "cluster.tls.").empty() ? TlsConfig{} : clients;
     if (tls.identity.certfile.empty() && tls.identity.keyfile.empty())
-        tls.identity = clients.identity;
+        tls.identity = lender.identity;
     if (tls.cacertfile.empty()) {
-        tls.cacertfile = clients.cacertfile;
-        tls.depth = clients.depth;
+        tls.cacertfile = lender.cacertfile;
+        tls.depth = lender.depth;
         if (tls.verify_peer && source_of(settings, "cluster.tls.crl_check").empty())
-            tls.crl_check = clients.crl_check;
+            tls.crl_check = lender.crl_check;
     }
+    const bool has_files =
+        !tls.identity.certfile.empty() || !tls.identity.keyfile.empty() || !tls.cacertfile.empty();
+    if (source_of(settings, "cluster.tls.verify").empty()) tls.verify_peer = has_files;
+    tls.fail_if_no_peer_cert = tls.verify_peer;
     const auto missing = [](const char* key, const char* what) {
         return Error{
             ErrorKind::invalid,
@@ -151,7 +149,8 @@ Result<LinkTlsConfig> finish_link_tls(
                 key,
                 what)};
     };
-    if (tls.identity.certfile.empty()) return missing("certfile", "a certificate");
+    if (tls.identity.certfile.empty() && (has_files || tls.verify_peer))
+        return missing("certfile", "a certificate");
     if (tls.verify_peer && tls.cacertfile.empty())
         return missing("cacertfile", "the authority that signs the nodes' certificates");
     if (const std::string fault = fault_of(tls); !fault.empty())

@@ -111,7 +111,7 @@ void add_cluster_values(
     const Config& config, const std::map<std::string, std::string>& environment,
     ValuesInForce& values) {
     values.add("cluster.replicate", "durable");
-    values.add("cluster.tls.mode", "off");
+    values.add("cluster.tls.mode", "required");
     if (config.link_tls.mode != LinkTlsMode::off) values.add_tls(config.link_tls.tls);
     if (!wants_cluster(config)) return values.add("cluster.listener", "none");
     values.add("cluster.listener", kDefaultPeerPort);

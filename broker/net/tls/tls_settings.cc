@@ -71,6 +71,21 @@ int give_password(char* buffer, int size, int, void* password) {
     return static_cast<int>(text.size());
 }
 
+/// For a node without a certificate. No peer checks this one: each side proves the cluster's secret
+/// with a value that only the two ends of this TLS session know (cluster/transport/peer_link.h).
+Result<void> use_new_identity(SSL_CTX* context, const TlsConfig& config) {
+    const std::unique_ptr<EVP_PKEY, decltype(&EVP_PKEY_free)> key(
+        EVP_PKEY_Q_keygen(nullptr, nullptr, "ED25519"), EVP_PKEY_free);
+    const std::unique_ptr<X509, decltype(&X509_free)> certificate(X509_new(), X509_free);
+    if (key && certificate && X509_set_pubkey(certificate.get(), key.get()) == 1 &&
+        X509_gmtime_adj(X509_getm_notBefore(certificate.get()), 0) &&
+        X509_gmtime_adj(X509_getm_notAfter(certificate.get()), 0) &&
+        X509_sign(certificate.get(), key.get(), nullptr) > 0 &&
+        SSL_CTX_use_cert_and_key(context, certificate.get(), key.get(), nullptr, 1) == 1)
+        return {};
+    return fault(config, "mode", "no key can be made: " + reason());
+}
+
 Result<void> use_identity(SSL_CTX* context, const TlsConfig& config, const TlsIdentity& identity) {
     const std::filesystem::path& keyfile =
         identity.keyfile.empty() ? identity.certfile : identity.keyfile;
@@ -290,7 +305,10 @@ Result<SslContextPtr> make_one(const TlsConfig& config, const TlsIdentity& ident
     use_rules(context.get(), config);
     LVT_TRY(use_ciphers(context.get(), config));
     LVT_TRY(use_trust(context.get(), config));
-    LVT_TRY(use_identity(context.get(), config, identity));
+    LVT_TRY(
+        config.between_nodes && identity.certfile.empty()
+            ? use_new_identity(context.get(), config)
+            : use_identity(context.get(), config, identity));
     return context;
 }
 

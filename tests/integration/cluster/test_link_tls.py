@@ -128,9 +128,39 @@ class LinkTlsTest(OperateCase):
             self.assertEqual("TLSv1.3", encrypted.version())
             return encrypted.getpeercert()["serialNumber"]
 
-    def test_a_cluster_is_switched_over_node_by_node(self):
+    def test_by_default_peers_speak_only_tls(self):
         cluster = self.cluster()
+        self.check_pairs(cluster)
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE
+        address = ("127.0.0.1", cluster.nodes[0].port)
+        with socket.create_connection(address) as plain:
+            plain.sendall(GREETING)
+            self.assertEqual(NOT_ENCRYPTED, plain.recv(100)[5])
+        with socket.create_connection(address) as plain, \
+                context.wrap_socket(plain) as encrypted:
+            self.assertEqual("TLSv1.3", encrypted.version())
+
+    def test_certificates_are_brought_in_node_by_node(self):
+        cluster = self.cluster()
+        for verify in ("verify_none", "verify_peer"):
+            for node in cluster.nodes:
+                self.switch(node, "required")
+                node.settings.append(f"cluster.tls.verify={verify}")
+                self.restart(cluster, node)
+                cluster.await_members(3)
+        self.check_pairs(cluster)
+
+    def test_a_cluster_is_switched_over_node_by_node(self):
+        cluster = Cluster(self.directory, 3, 3)
+        self.addCleanup(cluster.close)
         nodes = cluster.nodes
+        for node in nodes:
+            node.settings = ["cluster.tls.mode=off"]
+        cluster.start()
+        cluster.await_ready()
+        cluster.await_members(3)
         for mode in ("optional", "required"):
             for i, node in enumerate(nodes):
                 queue = f"{node.name} becomes {mode}"

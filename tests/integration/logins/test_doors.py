@@ -374,6 +374,7 @@ class PortForNodes(ManagementCase):
         "cluster.listener=127.0.0.1:0",
         "cluster.secret=s3cret",
         "cluster_name=doors",
+        "cluster.tls.mode=off",
     )
     nonce = b"n" * 16
 

@@ -262,9 +262,7 @@ TEST_F(AccessConfig, ErlangsArgumentsAreObeyedOrRefused) {
 
 TEST_F(AccessConfig, LinksAreEncryptedWithTheCertificateForClientsUnlessAnotherIsNamed) {
     set("cluster.listener", "25672");
-    EXPECT_EQ(load().link_tls.mode, LinkTlsMode::off);
     set("cluster.tls.mode", "required");
-    EXPECT_TRUE(error().starts_with("cluster.tls.certfile: ")) << error();
     set("ssl_options.certfile", "/c.pem");
     set("ssl_options.keyfile", "/c.key");
     EXPECT_TRUE(error().starts_with("cluster.tls.cacertfile: ")) << error();
@@ -287,14 +285,21 @@ TEST_F(AccessConfig, LinksAreEncryptedWithTheCertificateForClientsUnlessAnotherI
     EXPECT_FALSE(load().link_tls.tls.verify_peer);
 }
 
-TEST_F(AccessConfig, KeysOfLinksThatAreNotEncryptedAreNoSilence) {
-    file("cluster.tls.certfile = /node.pem\n");
-    EXPECT_EQ(
-        error(),
-        "DIR/r.conf:1: cluster.tls.certfile: has no effect without cluster.tls.mode = optional or "
-        "required");
+TEST_F(AccessConfig, PeerConnectionsAreEncryptedWithoutAnyCertificate) {
+    set("ssl_options.certfile", "/c.pem");
+    const LinkTlsConfig links = load().link_tls;
+    EXPECT_EQ(links.mode, LinkTlsMode::required);
+    EXPECT_EQ(links.tls.identity.certfile, "");
+    EXPECT_FALSE(links.tls.verify_peer);
     set("cluster.tls.mode", "off");
-    EXPECT_TRUE(load().warnings.empty());
+    EXPECT_EQ(load().link_tls.mode, LinkTlsMode::off);
+}
+
+TEST_F(AccessConfig, ANodeThatChecksCertificatesNeedsOne) {
+    file("cluster.tls.cacertfile = /ca.pem\n");
+    EXPECT_TRUE(error().starts_with("cluster.tls.certfile: ")) << error();
+    file("cluster.tls.verify = verify_peer\n");
+    EXPECT_TRUE(error().starts_with("cluster.tls.certfile: ")) << error();
 }
 
 TEST_F(AccessConfig, ErlangsTermsAboutAccessAreObeyed) {
