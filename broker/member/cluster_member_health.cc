@@ -36,6 +36,21 @@ std::string cluster_obstacle(
     return {};
 }
 
+/// A node that returns with an empty disk is a new member. Its predecessor keeps its vote and its
+/// replicas, because only an operator knows whether the old disk may come back.
+void add_predecessors(const ClusterStatus& cluster, std::vector<std::string>& problems) {
+    const auto self = std::ranges::find(cluster.nodes, cluster.self_id, &ClusterStatus::Node::id);
+    if (self == cluster.nodes.end()) return;
+    for (const ClusterStatus::Node& node : cluster.nodes) {
+        if (node.running || node.id == self->id) continue;
+        if (node.name != self->name && node.address != self->address) continue;
+        problems.push_back(fmt::format(
+            "this node has replaced member {0} without its data, and gets that member's replicas "
+            "only after 'leveret ctl forget_cluster_node {0}'",
+            node.id));
+    }
+}
+
 }  // namespace
 
 void ClusterMember::rejoin(const std::string& reason, bool is_incomplete) {
@@ -215,7 +230,10 @@ void ClusterMember::describe(NodeFacts& facts) const {
             guard_->damage());
     }
     replacement_->add_problems(facts.storage_problems);
-    facts.cannot_serve = cluster_obstacle(server_->status(), core_.topology(), has_begun_run_);
+    const ClusterStatus status = server_->status();
+    // A repair removes the old member itself.
+    if (!replacement_->is_under_way()) add_predecessors(status, facts.storage_problems);
+    facts.cannot_serve = cluster_obstacle(status, core_.topology(), has_begun_run_);
 }
 
 }  // namespace lvt::broker

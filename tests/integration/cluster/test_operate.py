@@ -98,6 +98,19 @@ class OperateTest(OperateCase):
         self.assertTrue(first.status()["leveret"]["cluster_id"])
         connect(first.await_ready()).close()
 
+    def test_a_node_that_returns_without_its_disk_names_the_remedy(self):
+        cluster = self.cluster()
+        blank = self.follower(cluster)
+        self.assertEqual(0, blank.stop())
+        blank.wipe()
+        cluster.start([blank])
+        blank.await_ready()
+        await_true(lambda: len(blank.status()["disk_nodes"]) == 4, blank.log)
+        remedy = self.ctl(blank, "node_health_check", code=69).split("'")[1]
+        self.ctl(blank, *remedy.split()[2:])
+        cluster.await_members(3)
+        self.ctl(blank, "node_health_check")
+
     def test_a_lost_member_is_forgotten_and_comes_back_as_a_new_one(self):
         cluster = self.cluster()
         lost = self.follower(cluster)
