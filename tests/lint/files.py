@@ -15,6 +15,7 @@ LANGUAGE_OF_SUFFIX = {
     **dict.fromkeys((".py", ".pyi"), "python"),
     **dict.fromkeys((".js", ".mjs", ".cjs"), "javascript"),
     **dict.fromkeys((".sh", ".bash"), "shell"),
+    ".go": "go",
 }
 LANGUAGE_OF_INTERPRETER = {
     "sh": "shell", "bash": "shell", "dash": "shell", "python": "python", "node": "javascript"}

@@ -14,6 +14,7 @@ from pathlib import Path
 
 import clang_tidy
 import files
+import go
 import javascript
 
 # A check receives the root and the files, prints its findings, and returns whether there are none.
@@ -35,7 +36,7 @@ def program(*command: str) -> Check:
 
 
 LINTERS = {
-    "clang-format": Linter("c++", program("clang-format", "--dry-run", "-Werror")),
+    "clang-format": Linter("c++", program("clang-format-22", "--dry-run", "-Werror")),
     "flake8": Linter("python", program(sys.executable, "-m", "flake8")),
     "mypy": Linter("python", program(sys.executable, "-m", "mypy", "--strict",
                                      "--scripts-are-modules", "--cache-dir=build/lint/mypy"),
@@ -43,6 +44,8 @@ LINTERS = {
     "shellcheck": Linter("shell", program("shellcheck", "--external-sources")),
     "eslint": Linter("javascript", javascript.eslint),
     "tsc": Linter("javascript", javascript.tsc, includes_tests=False),
+    "gofmt": Linter("go", go.gofmt),
+    "go-vet": Linter("go", go.vet),
     "clang-tidy": Linter("c++", clang_tidy.run),
 }
 
@@ -69,9 +72,11 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("words", nargs="*", metavar="LINTER|FILE|FOLDER", help=", ".join(LINTERS))
     parser.add_argument("--list", action="store_true", help="print the files and check nothing")
+    parser.add_argument("--skip", choices=LINTERS, help="leave this linter out")
     options = parser.parse_args()
     root = Path.cwd().resolve()
     names = [name for name in LINTERS if name in options.words] or list(LINTERS)
+    names = [name for name in names if name != options.skip]
     places = [Path(word).resolve() for word in options.words if word not in LINTERS] or [root]
     for place in places:
         if not place.exists():

@@ -60,6 +60,14 @@ class Linters(CheckoutCase):
     def test_clang_format(self):
         self.check("clang-format", "tests/a.cc", "int a();\n", "int  a();\n", "clang-formatted")
 
+    def test_gofmt(self):
+        self.check("gofmt", "a/a.go", "package a\n", "package  a\n", "a/a.go")
+
+    def test_go_vet(self):
+        self.write("a/go.mod", "module a\n")
+        source = 'package a\n\nimport "fmt"\n\nfunc A() { fmt.Printf("%%%s", 1) }\n'
+        self.check("go-vet", "a/a.go", source % "d", source % "s", "wrong type")
+
     def test_clang_tidy(self):
         self.check("clang-tidy", "tests/a.cc", "int name();\n", "int Name();\n", "case style")
 
