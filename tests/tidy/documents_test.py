@@ -81,6 +81,16 @@ class Documents(unittest.TestCase):
                         path in MADE_BY_READERS or "..." in path or
                         any(ROOT.glob(path)))
 
+    def test_each_guarantee_names_a_test(self):
+        sources = "".join(file.read_text() for file in tracked("tests/*_test.cc", "tests/*.py"))
+        for row in re.findall(r"^\| (?!guarantee).* \| (.*) \|$",
+                              (DOCS / "guarantees.md").read_text(), re.M):
+            names = re.findall(r"`([\w.]+)`", row)
+            self.assertTrue(names, row)
+            for name in names:
+                declared = f"({name.replace('.', ', ')})" if "." in name else f"def {name}("
+                self.assertTrue(declared in sources, name)
+
     def test_pages_that_code_cites_are_there(self):
         names = {page.name for page in self.pages}
         for file in tracked("*.h", "*.cc", "*.c", "*.py", "dev",

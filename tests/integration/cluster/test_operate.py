@@ -106,8 +106,8 @@ class OperateTest(OperateCase):
         cluster.start([blank])
         blank.await_ready()
         await_true(lambda: len(blank.status()["disk_nodes"]) == 4, blank.log)
-        remedy = self.ctl(blank, "node_health_check", code=69).split("'")[1]
-        self.ctl(blank, *remedy.split()[2:])
+        failure = self.ctl(blank, "node_health_check", code=69)
+        self.ctl(blank, *failure.partition("'leveret ctl ")[2].partition("'")[0].split())
         cluster.await_members(3)
         self.ctl(blank, "node_health_check")
 

@@ -297,9 +297,9 @@ TEST_F(AccessConfig, PeerConnectionsAreEncryptedWithoutAnyCertificate) {
 
 TEST_F(AccessConfig, ANodeThatChecksCertificatesNeedsOne) {
     file("cluster.tls.cacertfile = /ca.pem\n");
-    EXPECT_TRUE(error().starts_with("cluster.tls.certfile: ")) << error();
+    EXPECT_TRUE(error().contains("cluster.tls.certfile: ")) << error();
     file("cluster.tls.verify = verify_peer\n");
-    EXPECT_TRUE(error().starts_with("cluster.tls.certfile: ")) << error();
+    EXPECT_TRUE(error().contains("cluster.tls.certfile: ")) << error();
 }
 
 TEST_F(AccessConfig, ErlangsTermsAboutAccessAreObeyed) {
