@@ -117,25 +117,10 @@ std::uint64_t topic_permissions_size(const User& user, ByteView vhost, ByteView 
 }
 
 std::uint64_t policy_size(ByteView vhost, ByteView name, const Policy& policy) {
-    return sizeof(Policy) + kNamedNodeBytes + record_size(vhost) + text_size(name) +
-           heap_size(policy.pattern) + pattern_size(policy.regex) +
+    // The indexes of Policies have three more nodes, and copy the name and a part of the pattern.
+    return sizeof(Policy) + 4 * kNamedNodeBytes + record_size(vhost) + text_size(name) +
+           heap_size(name) + 2 * heap_size(policy.pattern) + pattern_size(policy.regex) +
            text_size(policy.definition.bytes());
-}
-
-/// A queue or exchange copies its policy, and a queue's settings copy the strings in it again.
-std::uint64_t policy_copy_size(ByteView name, const amqp::Table& definition) {
-    constexpr std::uint64_t kSettingsBytesMax = 2 * 272;
-    const std::uint64_t copy = heap_size(definition.bytes());
-    return heap_size(name) + copy + std::min(copy, kSettingsBytesMax);
-}
-
-/// Every queue and exchange is charged for the largest policy of its virtual host, whether that
-/// matches or not. So deleting a policy, which lets another one apply, never needs memory.
-std::uint64_t largest_policy_copy(const Policies& policies) {
-    std::uint64_t bytes = 0;
-    for (const auto& [name, policy] : policies)
-        bytes = std::max(bytes, policy_copy_size(name, policy.definition));
-    return bytes;
 }
 
 std::uint64_t resource_count(const Topology& topology, ByteView name) {
@@ -143,10 +128,12 @@ std::uint64_t resource_count(const Topology& topology, ByteView name) {
     return vhost == nullptr ? 0 : vhost->queues().size() + vhost->exchanges().size();
 }
 
+/// Every queue and exchange is charged for the largest policy of its virtual host, whether that
+/// matches or not. So deleting a policy, which lets another one apply, never needs memory.
 std::uint64_t policy_copies_size(const Topology& topology, ByteView vhost) {
     const VhostDefinitions& all = topology.definitions(vhost);
     return resource_count(topology, vhost) *
-           (largest_policy_copy(all.policies) + largest_policy_copy(all.operator_policies));
+           (all.policies.largest_copy() + all.operator_policies.largest_copy());
 }
 
 std::uint64_t parameter_size(ByteView name, ByteView value) {
@@ -380,8 +367,8 @@ std::uint64_t AddedSize::bytes() const {
     for (const auto& [name, added] : vhosts_) {
         const VhostDefinitions& all = topology_.definitions(name);
         const std::uint64_t copy =
-            std::max(added.policy_copy_bytes[0], largest_policy_copy(all.policies)) +
-            std::max(added.policy_copy_bytes[1], largest_policy_copy(all.operator_policies));
+            std::max(added.policy_copy_bytes[0], all.policies.largest_copy()) +
+            std::max(added.policy_copy_bytes[1], all.operator_policies.largest_copy());
         bytes += (resource_count(topology_, name) + added.resources) * copy -
                  policy_copies_size(topology_, name);
     }

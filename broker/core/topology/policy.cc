@@ -58,7 +58,7 @@ bool is_redrive_policy(const Policies::value_type& policy, ByteView queue) {
     const ByteView name = policy.first;
     return policy.second.priority == kRedrivePolicyPriority &&
            name.starts_with(kRedrivePolicyPrefix) &&
-           name.substr(kRedrivePolicyPrefix.size()) == queue;
+           name.substr(kRedrivePolicyPrefix.size()) == queue && policy.second.regex.matches(queue);
 }
 
 /// Checks what the table of keys cannot express. Requires that each value has the right type.
@@ -83,11 +83,13 @@ const Policies::value_type* find_policy(
     const Policies& policies, PolicySubject subject, ByteView name,
     const Compatibility& compatibility) {
     const Policies::value_type* best = nullptr;
-    for (const auto& entry : policies) {
-        const Policy& policy = entry.second;
-        if (is_redrive_policy(entry, name)) continue;
-        if (best && best->second.priority >= policy.priority) continue;
-        if (applies_to(policy, subject, compatibility) && policy.regex.matches(name)) best = &entry;
+    const auto rank = [](const Policies::value_type* one) {
+        return std::pair(-std::int64_t{one->second.priority}, ByteView(one->first));
+    };
+    for (const Policies::value_type* const entry : policies.candidates(name)) {
+        const Policy& policy = entry->second;
+        if (is_redrive_policy(*entry, name) || (best && rank(best) < rank(entry))) continue;
+        if (applies_to(policy, subject, compatibility) && policy.regex.matches(name)) best = entry;
     }
     return best;
 }

@@ -4,27 +4,11 @@
 // same way, is laid over it, and of a number that both have the smaller one holds.
 #pragma once
 
-#include "broker/auth/permissions.h"
 #include "broker/core/api/metadata_command.h"
 #include "broker/core/api/queue_settings.h"
-
-#include <map>
+#include "broker/core/topology/policies.h"
 
 namespace lvt::broker {
-
-struct Policy {
-    Bytes pattern;
-    Bytes apply_to;
-    std::int32_t priority = 0;
-    amqp::Table definition;
-    /// Of the pattern, unanchored; the empty one matches every name.
-    PermissionPattern regex;
-    /// See PutPolicy.
-    bool needs_all_keys = false;
-};
-
-/// By name.
-using Policies = std::map<Bytes, Policy, std::less<>>;
 
 /// What a policy may apply to.
 enum class PolicySubject : std::uint8_t { classic_queue, quorum_queue, stream, exchange };

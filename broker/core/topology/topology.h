@@ -202,7 +202,8 @@ private:
     /// True where its merged definition has changed.
     bool refresh_policy(QueueEntry& queue);
     void refresh_policy(Exchange& exchange, ByteView vhost);
-    void refresh_policies(VirtualHost& vhost);
+    /// Refreshes the queues and exchanges that the policy's pattern matches.
+    void refresh_policies(VirtualHost& vhost, const Policy& policy);
     /// Lists a queue as changed if the parameter has its SQS attributes.
     void note_attributes(ByteView global_name);
     void append_definitions(ByteView vhost, std::vector<MetadataCommand>& out) const;

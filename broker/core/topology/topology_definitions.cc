@@ -6,6 +6,7 @@
 #include "broker/core/topology/vhost_parameter.h"
 
 #include <algorithm>
+#include <ranges>
 
 namespace lvt::broker {
 const VhostDefinitions& Topology::definitions(ByteView vhost) const {
@@ -21,8 +22,9 @@ Result<void> Topology::apply_one(const PutPolicy& command) {
     if (policy.has_error()) return std::move(policy).error();
     VhostDefinitions& all = vhost_definitions_[command.vhost];
     auto& policies = command.of_operator ? all.operator_policies : all.policies;
-    policies[command.name] = std::move(*policy);
-    refresh_policies(*vhost);
+    const std::optional<Policy> old = policies.take(command.name);
+    refresh_policies(*vhost, policies.add(command.name, std::move(*policy)));
+    if (old && old->pattern != command.pattern) refresh_policies(*vhost, *old);
     return {};
 }
 
@@ -30,8 +32,8 @@ Result<void> Topology::apply_one(const DeletePolicy& command) {
     VirtualHost* const vhost = find_vhost(command.vhost);
     if (!vhost) return {};
     VhostDefinitions& all = vhost_definitions_[command.vhost];
-    (command.of_operator ? all.operator_policies : all.policies).erase(command.name);
-    refresh_policies(*vhost);
+    auto& policies = command.of_operator ? all.operator_policies : all.policies;
+    if (const auto old = policies.take(command.name)) refresh_policies(*vhost, *old);
     return {};
 }
 
@@ -117,9 +119,16 @@ void Topology::refresh_policy(Exchange& exchange, ByteView vhost) {
     refresh(exchange, exchange.name(), PolicySubject::exchange, definitions(vhost), compatibility_);
 }
 
-void Topology::refresh_policies(VirtualHost& vhost) {
-    for (const auto& [name, exchange] : vhost.exchanges()) refresh_policy(*exchange, vhost.name());
-    for (const auto& [name, queue] : vhost.queues()) {
+void Topology::refresh_policies(VirtualHost& vhost, const Policy& policy) {
+    const Bytes prefix = literal_prefix(policy.pattern);
+    const auto matching = [&](const auto& by_name) {
+        return std::ranges::subrange(by_name.lower_bound(prefix), by_name.end()) |
+               std::views::take_while([&](const auto& at) { return at.first.starts_with(prefix); }) |
+               std::views::filter([&](const auto& at) { return policy.regex.matches(at.first); });
+    };
+    for (const auto& [name, exchange] : matching(vhost.exchanges()))
+        refresh_policy(*exchange, vhost.name());
+    for (const auto& [name, queue] : matching(vhost.queues())) {
         if (!refresh_policy(*queue)) continue;
         changed_queues_.push_back(queue->uid);
         note_placement(*queue);

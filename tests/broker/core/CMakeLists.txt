@@ -135,6 +135,7 @@ leveret_test(core_unit_test
         replication/shard_placement_test.cc
         replication/shards_test.cc
         support/queue_components.cc
+        topology/policies_test.cc
         topology/policy_test.cc
         topology/queue_arguments_test.cc
         topology/header_index_test.cc
