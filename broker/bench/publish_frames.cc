@@ -2,9 +2,9 @@
 
 #include "protocol/amqp/method_frame.h"
 #include "protocol/amqp/properties.h"
-#include "protocol/base/random.h"
 
 #include <algorithm>
+#include <cstring>
 
 namespace lvt::broker::load {
 namespace {
@@ -21,17 +21,34 @@ Bytes properties_of(const PublishFramesOptions& options) {
 
 PublishFrames::PublishFrames(
     const PublishFramesOptions& options, const std::vector<Destination>& destinations)
-    : run_(options.run),
+    : random_(destinations.front().stream),
+      frame_bytes_(options.frame_max),
+      run_(options.run),
       stamped_(options.body_bytes >= kStampBytes),
       checked_(options.body_bytes >= kCheckedBytes) {
-    SeededRandom random(options.body_bytes);
-    const Bytes body = random.bytes(options.body_bytes);
+    const Bytes body = random_.bytes(options.body_bytes);
     do {
         for (const Destination& destination : destinations) append(options, destination, body);
     } while (arena_.size() < kWriteBytes);
     std::size_t streams = 0;
     for (const Slot& slot : slots_) streams = std::max<std::size_t>(streams, slot.stream + 1);
     next_seq_.resize(streams);
+}
+
+void PublishFrames::vary_body(const Slot& slot) {
+    const std::uint64_t mask = random_.next();
+    char* const arena = arena_.data();
+    for (std::size_t begin = slot.body; begin < slot.end; begin += frame_bytes_) {
+        // A frame ends with one byte that is no payload.
+        const std::size_t end =
+            std::min(begin - amqp::kFrameHeaderBytes + frame_bytes_, slot.end) - 1;
+        for (std::size_t at = begin; at + sizeof mask <= end; at += sizeof mask) {
+            std::uint64_t word = 0;
+            std::memcpy(&word, arena + at, sizeof word);
+            word ^= mask;
+            std::memcpy(arena + at, &word, sizeof word);
+        }
+    }
 }
 
 void PublishFrames::append(

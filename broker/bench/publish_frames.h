@@ -1,4 +1,4 @@
-// PublishFrames: a producer's messages, encoded once; before each write only time and number are filled in.
+// PublishFrames: a producer's messages, encoded once; before each write time and number are filled in, and the body changes.
 //
 //   method frame (basic.publish) | header frame | body frames      one message
 //   message of destination 0 | of 1 | ... | of n-1 | of 0 | ...    the arena: whole rounds, at least 64 KB where they fit
@@ -6,6 +6,7 @@
 
 #include "broker/bench/load_plan.h"
 #include "broker/bench/sequence_check.h"
+#include "protocol/base/random.h"
 
 #include <cstdint>
 #include <vector>
@@ -70,9 +71,12 @@ private:
     };
 
     void append(const PublishFramesOptions& options, const Destination& destination, ByteView body);
+    /// Makes the body differ from all earlier ones, so that a broker cannot compress a backlog.
+    void vary_body(const Slot& slot);
     void fill(const Slot& slot, std::uint64_t sent_ns) {
         char* const body = arena_.data() + slot.body;
         const std::uint64_t seq = next_seq_[slot.stream]++;
+        vary_body(slot);
         if (stamped_) std::memcpy(body, &sent_ns, kStampBytes);
         if (!checked_) return;
         const std::uint64_t word = Position{run_, slot.stream, seq}.packed();
@@ -83,6 +87,9 @@ private:
     std::vector<Slot> slots_;
     std::size_t slot_ = 0;
     std::vector<std::uint64_t> next_seq_;
+    SeededRandom random_;
+    /// Each body frame but the last has this size.
+    std::size_t frame_bytes_;
     std::uint8_t run_;
     bool stamped_;
     bool checked_;

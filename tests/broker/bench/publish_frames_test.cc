@@ -4,6 +4,8 @@
 
 #include <gtest/gtest.h>
 
+#include <set>
+
 namespace lvt::broker::load {
 namespace {
 
@@ -95,6 +97,17 @@ TEST(PublishFrames, CutsLargeBodies) {
     ASSERT_EQ(messages.size(), 1u);
     EXPECT_EQ(messages[0].body.size(), 10'000u);
     EXPECT_EQ(word(messages[0].body, 0), 7u);
+}
+
+TEST(PublishFrames, RepeatsNoPartOfABody) {
+    PublishFrames frames(with_body(10'000), {{"key", 0}});
+    std::set<std::uint64_t> words;
+    std::size_t count = 0;
+    for (int i = 0; i < 20; ++i) {
+        const Bytes body = decoded(frames.next(1, [](std::size_t) { return 7; }).octets)[0].body;
+        for (std::size_t at = 16; at < body.size(); at += 8, ++count) words.insert(word(body, at));
+    }
+    EXPECT_EQ(words.size(), count);
 }
 
 TEST(PublishFrames, LeavesShortBodiesAlone) {
