@@ -54,16 +54,58 @@ bool ends_exist(const CallPtr& call, const Ends& ends) {
     return false;
 }
 
+/// Has the bindings that lead to one queue or exchange, without looking at any others.
+struct DestinationBindings {
+    using Row = BindingRow;
+    const Core& core;
+    Bytes vhost;
+    bool to_queue = true;
+    Bytes destination;
+    /// Holds the source and the key of the last row. The default exchange has the first one.
+    std::optional<std::pair<Bytes, BindingKey>> last = {};
+
+    template <class Sink>
+    bool resume(Sink& rows) {
+        const VirtualHost* const host = core.topology().find_vhost(vhost);
+        const QueueEntry* const queue = host && to_queue ? host->find_queue(destination) : nullptr;
+        const Exchange* const exchange =
+            host && !to_queue ? host->find_exchange(destination) : nullptr;
+        if (!queue && !exchange) return false;
+        if (queue && !last) rows.add(Row{nullptr, nullptr, queue, host});
+        const BindingKey first{to_queue, destination, {}, {}};
+        if (!last) last.emplace(Bytes(), first);
+        std::map<ByteView, const Exchange*> sources;
+        for (const Exchange* const source : queue ? queue->bound_from : exchange->bound_from)
+            if (source->name() >= last->first) sources.emplace(source->name(), source);
+        for (const auto& [name, source] : sources) {
+            const auto& bindings = source->bindings();
+            auto at =
+                name == last->first ? bindings.upper_bound(last->second) : bindings.lower_bound(first);
+            for (; at != bindings.end() && at->first.to_queue == to_queue &&
+                   at->first.destination == destination;
+                 ++at) {
+                if (rows.full()) return true;
+                rows.add(Row{source, &at->first, nullptr, host});
+                last.emplace(name, at->first);
+            }
+        }
+        return false;
+    }
+};
+
+void list_destination(
+    const CallPtr& call, bool to_queue, const Bytes& name, RowSink<BindingRow>::Keep keep = nullptr) {
+    Sources<DestinationBindings> all;
+    for (Bytes& vhost : call->open_vhosts())
+        all.sources.push_back({call->api.core, std::move(vhost), to_queue, name});
+    answer_rows(call, std::move(all), std::move(keep));
+}
+
 void list_bindings(const CallPtr& call) { answer_rows_of_vhosts<BindingSource>(call); }
 
 // Whether the ends are there does not matter to lists: those have no bindings.
 
-void list_queue_bindings(const CallPtr& call) {
-    answer_rows_of_vhosts<BindingSource>(
-        call, [name = Bytes(call->names[1])](const BindingRow& row) {
-            return is_to_queue(row) && destination_of(row) == name;
-        });
-}
+void list_queue_bindings(const CallPtr& call) { list_destination(call, true, call->names[1]); }
 
 void list_bindings_from(const CallPtr& call) {
     const Bytes name = exchange_name(call->names[1]);
@@ -72,15 +114,14 @@ void list_bindings_from(const CallPtr& call) {
 }
 
 void list_bindings_to(const CallPtr& call) {
-    const Bytes name = exchange_name(call->names[1]);
-    answer_rows_of_vhosts<BindingSource>(call, [name](const BindingRow& row) {
-        return !is_to_queue(row) && destination_of(row) == name;
-    });
+    list_destination(call, false, exchange_name(call->names[1]));
 }
 
 void list_bindings_between(const CallPtr& call) {
-    answer_rows_of_vhosts<BindingSource>(
-        call, [ends = Ends(*call)](const BindingRow& row) { return ends.fit(row); });
+    const Ends ends(*call);
+    list_destination(call, ends.to_queue, ends.destination, [ends](const BindingRow& row) {
+        return ends.fit(row);
+    });
 }
 
 template <class ToQueue, class ToExchange>
