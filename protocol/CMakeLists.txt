@@ -16,7 +16,6 @@ leveret_library(leveret_protocol
         base/random.cc
         base/system_clock.cc
         base/text.cc
-        base/text_encoding.cc
         base/utf8.cc
     LIBRARIES Boost::headers fmt::fmt)
 

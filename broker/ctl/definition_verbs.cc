@@ -92,11 +92,8 @@ int run_import(VerbContext& context) {
                 context, {fmt::format("cannot read {}", read.error().message), kExitData});
         text = std::move(*read);
     }
-    std::string_view encoding = foreign_encoding(text);
-    if (encoding.empty() && !is_utf8(text)) encoding = "no UTF-8";
-    if (!encoding.empty())
-        return complain(
-            context, {fmt::format("{} is {}; save it as UTF-8", path, encoding), kExitData});
+    if (has_wide_characters(text) || !is_utf8(text))
+        return complain(context, {fmt::format("{} {}", path, kNotUtf8), kExitData});
     json::object args;
     args["args"].emplace_array().emplace_back(text);
     return send_request(context, std::move(args));

@@ -1,16 +1,21 @@
-// Detects files that an editor has saved in an encoding other than plain UTF-8.
+// Deals with the encodings in which editors save our files.
 #pragma once
 
 #include <string_view>
 
 namespace lvt {
 
-/// Returns "UTF-16" or "UTF-32" if `text`, the start of a file, has that encoding, and an empty
-/// string if it may be UTF-8. Without a byte order mark, it looks for zeros between the ASCII
-/// characters with which all our files begin.
-[[nodiscard]] std::string_view foreign_encoding(std::string_view text);
+inline constexpr std::string_view kNotUtf8 =
+    "is not UTF-8, but perhaps UTF-16 or Latin-1; save it as UTF-8";
+
+/// All our files begin with ASCII, which has zero bytes in an encoding of wider characters.
+[[nodiscard]] constexpr bool has_wide_characters(std::string_view text) {
+    return text.substr(0, 4).contains('\0');
+}
 
 /// Returns the text without UTF-8's byte order mark, if it has one.
-[[nodiscard]] std::string_view without_byte_order_mark(std::string_view text);
+[[nodiscard]] constexpr std::string_view without_byte_order_mark(std::string_view text) {
+    return text.starts_with("\xef\xbb\xbf") ? text.substr(3) : text;
+}
 
 }  // namespace lvt

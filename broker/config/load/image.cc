@@ -2,6 +2,7 @@
 
 #include "broker/config/host/text_file.h"
 #include "broker/config/load/environment.h"
+#include "protocol/base/parse_number.h"
 
 #include <algorithm>
 #include <fstream>
@@ -47,7 +48,8 @@ std::vector<fs::path> mount_points(const std::string& mountinfo) {
                 path += word[at];
                 continue;
             }
-            path += static_cast<char>(std::stoi(word.substr(at + 1, kOctalDigits), nullptr, 8));
+            path += static_cast<char>(
+                parse_number<int>(word.substr(at + 1, kOctalDigits), 8).value_or(0));
             at += kOctalDigits;
         }
         if (words) out.emplace_back(path);

@@ -5,11 +5,11 @@
 #include "broker/config/keys/accepted_keys.h"
 #include "broker/config/load/plugins.h"
 #include "cluster/discovery/registry.h"
+#include "protocol/base/parse_number.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <cstdlib>
 #include <utility>
 
 namespace lvt::broker {
@@ -158,8 +158,7 @@ Result<PluginNames> finish_deployment(
 
     const auto hint = config.cluster_formation.find("cluster_formation.target_cluster_size_hint");
     if (hint != config.cluster_formation.end())
-        config.target_cluster_size =
-            static_cast<std::uint32_t>(std::strtoul(hint->second.c_str(), nullptr, 10));
+        config.target_cluster_size = parse_number<std::uint32_t>(hint->second).value_or(0);
 
     CountLimit& connections = config.rules.limits.connections;
     if (draft.ranch_connections && (!connections || *draft.ranch_connections < *connections))

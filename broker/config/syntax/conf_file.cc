@@ -116,9 +116,8 @@ Result<std::vector<ConfLine>> parse_conf(std::string_view text, std::string_view
     if (text.size() > kConfBytesMax)
         return Error{
             ErrorKind::invalid, fmt::format("{}: larger than {} bytes", file, kConfBytesMax)};
-    if (const std::string_view encoding = foreign_encoding(text); !encoding.empty())
-        return Error{
-            ErrorKind::invalid, fmt::format("{}: is {}; save it as UTF-8", file, encoding)};
+    if (has_wide_characters(text))
+        return Error{ErrorKind::invalid, fmt::format("{}: {}", file, kNotUtf8)};
     text = without_byte_order_mark(text);
     std::vector<ConfLine> lines;
     // Some editors of old end lines with a carriage return alone.

@@ -1,6 +1,7 @@
 #include "broker/core/definitions/link_records.h"
 
 #include "broker/core/topology/topology.h"
+#include "protocol/base/parse_number.h"
 #include "protocol/base/text.h"
 
 #include <algorithm>
@@ -55,7 +56,9 @@ std::set<Bytes> repeated_shovels(
 Bytes counted_once_more(const Bytes& started) {
     const std::size_t separator = started.find(kSetAgainSeparator);
     const std::uint64_t count =
-        separator == Bytes::npos ? 0 : std::strtoull(&started[separator + 1], nullptr, 10);
+        separator == Bytes::npos
+            ? 0
+            : parse_number<std::uint64_t>(started.substr(separator + 1)).value_or(0);
     return started.substr(0, separator) + kSetAgainSeparator + std::to_string(count + 1);
 }
 

@@ -5,6 +5,7 @@
 #include "broker/links/runtime/link_budget.h"
 #include "broker/links/runtime/link_runner.h"
 #include "broker/net/lanes/core_thread.h"
+#include "protocol/base/parse_number.h"
 
 #include <algorithm>
 #include <future>
@@ -415,7 +416,7 @@ void LinkSupervisor::restart(const LinkId& id, std::function<void(AdminReply)> d
     const Bytes count = stored(state_->topology(), LinkRecord::restart, id);
     change.commands.emplace_back(PutGlobalParameter{
         record_of(LinkRecord::restart, id),
-        std::to_string(std::strtoull(count.c_str(), nullptr, 10) + 1)});
+        std::to_string(parse_number<std::uint64_t>(count).value_or(0) + 1)});
     state_->parts.thread.administer(std::move(change), std::move(done));
 }
 

@@ -55,8 +55,7 @@ Error fault_at(std::string_view text, std::size_t at, const boost::system::error
 }  // namespace
 
 Result<json::value> parse_json_file(std::string_view text, json::storage_ptr storage) {
-    if (const std::string_view encoding = foreign_encoding(text); !encoding.empty())
-        return Error{ErrorKind::invalid, fmt::format("is {}; save it as UTF-8", encoding)};
+    if (has_wide_characters(text)) return Error{ErrorKind::invalid, std::string(kNotUtf8)};
     text = without_byte_order_mark(text);
     if (text.find_first_not_of(kBlanks) == text.npos) return json::value(json::object());
     json::parse_options options;

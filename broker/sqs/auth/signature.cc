@@ -2,6 +2,7 @@
 
 #include "broker/sqs/wire/digest.h"
 #include "broker/sqs/wire/hexadecimal.h"
+#include "protocol/base/parse_number.h"
 #include "protocol/base/text.h"
 #include "protocol/http/path.h"
 
@@ -12,7 +13,6 @@
 #include <cctype>
 #include <charconv>
 #include <chrono>
-#include <cstdlib>
 #include <vector>
 
 namespace lvt::sqs {
@@ -88,7 +88,7 @@ std::optional<Milliseconds> time_of(const Bytes& signed_at) {
     if (signed_at.size() != stamp_size || signed_at[8] != 'T' || signed_at.back() != 'Z')
         return std::nullopt;
     const auto number = [&](std::size_t from, std::size_t size) {
-        return static_cast<int>(std::strtol(signed_at.substr(from, size).c_str(), nullptr, 10));
+        return parse_number<int>(ByteView(signed_at).substr(from, size)).value_or(0);
     };
     for (std::size_t i = 0; i + 1 < stamp_size; ++i)
         if (i != 8 && !std::isdigit(static_cast<unsigned char>(signed_at[i]))) return std::nullopt;

@@ -239,10 +239,10 @@ class Definitions(AdminCase):
             self.refused_import('{"queues": [{"vhost": "/"}]}'))
         path = self.directory / "wide.json"
         path.write_text("{}", "utf-16")
-        self.assertIn(f"{path} is UTF-16; save it as UTF-8",
+        self.assertIn(f"{path} is not UTF-8",
                       self.refused(65, "import_definitions", str(path)))
         path.write_text('{"x": "\u00fc"}', "latin-1")
-        self.assertIn(f"{path} is no UTF-8; save it as UTF-8",
+        self.assertIn(f"{path} is not UTF-8",
                       self.refused(65, "import_definitions", str(path)))
         self.assertIn("File /nowhere does not exist",
                       self.refused(65, "import_definitions", "/nowhere"))
