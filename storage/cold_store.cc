@@ -39,13 +39,13 @@ Result<void> ColdStore::open(bool tolerates_damage) {
             store_.note_damage(error);
         } else if (error.kind == ErrorKind::no_space) {
             store_.log.log(LogLevel::error, "{}", error.message);
-            room_.make_room_for_chunks();
+            ledger_.make_room_for_chunks();
         } else {
             return store_.fatal(std::move(error));
         }
         if (db() != nullptr) events_.on_compaction_failed();
     };
-    options.wait_for_room = [this](const auto&... wait) { return room_.wait_for_room(wait...); };
+    options.wait_for_room = [this](const auto&... wait) { return ledger_.wait_for_room(wait...); };
     LVT_TRY(store_.fs.make_directory(options.dir));
     Result<std::unique_ptr<ChunkDb>> db = ChunkDb::open(std::move(options));
     if (db.has_error()) return std::move(db).error();
@@ -74,11 +74,11 @@ Result<void> ColdStore::repair_current() {
         if (found.substr(0, *size) == expected) return {};
     }
     store_.log.log(LogLevel::warning, "{} was damaged and is written again", path.string());
-    return room_.with_room([&] { return store_file(store_.fs, path, expected); });
+    return ledger_.with_room([&] { return store_file(store_.fs, path, expected); });
 }
 
 Result<void> ColdStore::open_or_repair() {
-    Result<void> opened = room_.with_room([this] { return open(); });
+    Result<void> opened = ledger_.with_room([this] { return open(); });
     const Path permission = store_.options.dir / kTableLossPermission;
     const Result<bool> permitted = store_.fs.exists(permission);
     if (permitted.has_error()) return permitted.error();
@@ -94,10 +94,10 @@ Result<void> ColdStore::open_or_repair() {
                     permission.string())};
         }
         opened = [this]() -> Result<void> {
-            LVT_TRY(room_.with_room([this] { return open(true); }));
+            LVT_TRY(ledger_.with_room([this] { return open(true); }));
             LVT_TRY(db_->repair());
             close();
-            return room_.with_room([this] { return open(); });
+            return ledger_.with_room([this] { return open(); });
         }();
         // No repair can replace the manifest, the definitions or the state of the queues.
         if (opened.has_error()) {
@@ -160,7 +160,7 @@ Result<void> ColdStore::write_chunks(Lsn applied, Lsn target, const StateSnapsho
     if (db_ == nullptr) {
         Result<void> opened;
         open_with_retries([&] {
-            opened = room_.insist([this] { return open(); });
+            opened = ledger_.insist([this] { return open(); });
             // RocksDB keeps only the text of an error.
             const std::string text = std::generic_category().message(EMFILE);
             return opened.has_error() && opened.error().message.find(text) != std::string::npos;
@@ -226,7 +226,7 @@ Result<void> ColdStore::forget_gone() {
 
 bool ColdStore::compaction_fits(std::uint64_t cold_bytes) const {
     if (store_.is_damaged()) return false;
-    const Result<std::uint64_t> free = store_.fs.free_bytes(store_.options.dir);
+    const Result<std::uint64_t> free = store_.free_bytes();
     if (free.has_error()) return true;
     const std::uint64_t journal = journal_.log().bytes();
     const std::uint64_t others = store_.options.journal_bytes_max -

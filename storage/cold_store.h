@@ -1,7 +1,7 @@
 // ColdStore has the messages and the state that have left the journal, in RocksDB.
 #pragma once
 
-#include "storage/disk_room.h"
+#include "storage/disk_ledger.h"
 #include "storage/journal.h"
 #include "storage/large_commits.h"
 #include "storage/retirement.h"
@@ -18,10 +18,10 @@ public:
     };
 
     ColdStore(
-        StoreContext& store, DiskRoom& room, Journal& journal, Events events,
+        StoreContext& store, DiskLedger& ledger, Journal& journal, Events events,
         std::shared_ptr<rocksdb::FileSystem> rocks_files)
         : store_(store),
-          room_(room),
+          ledger_(ledger),
           journal_(journal),
           events_(std::move(events)),
           rocks_files_(std::move(rocks_files)) {}
@@ -74,7 +74,7 @@ private:
     bool compaction_fits(std::uint64_t cold_bytes) const;
 
     StoreContext& store_;
-    DiskRoom& room_;
+    DiskLedger& ledger_;
     Journal& journal_;
     Events events_;
     std::shared_ptr<rocksdb::FileSystem> rocks_files_;

@@ -166,19 +166,15 @@ public:
     virtual void take_page(PageId id) = 0;
     virtual void drop_page(PageId id) = 0;
 
-    /// The disk is full: nothing should come in but what makes room. Any thread.
-    virtual bool is_full() const { return false; }
-    /// Returns how much the store can grow if it uses up its ballast. Any thread may call it.
-    virtual std::uint64_t usable_bytes() const { return UINT64_MAX; }
-    /// Returns how much the store can grow before it takes the space that acks, purges and a start
-    /// need. Any thread may call it.
-    virtual std::uint64_t spare_bytes() const { return UINT64_MAX; }
+    /// Returns the space that neither the store nor what it was given needs (see DiskLedger), or
+    /// nothing if it knows no limit. The nearer that is to `wanted_bytes`, the harder the store
+    /// works to free space, so this should be called regularly.
+    virtual std::optional<std::uint64_t> check_space(std::uint64_t /*wanted_bytes*/) {
+        return std::nullopt;
+    }
     /// Frees a little reserved space for another file of the data directory. Returns false if no
     /// reserve is left. It may block, and any thread may call it.
     virtual bool release_reserve() { return false; }
-    /// Starts to free the space of all settled messages, even where that takes many writes. Any
-    /// thread may call it.
-    virtual void free_space() {}
     /// Returns the memory of the store's caches. It does not block.
     virtual std::uint64_t memory_bytes() const { return 0; }
     /// Any thread may call it.

@@ -6,6 +6,7 @@
 #include "protocol/base/bytes.h"
 #include "protocol/base/result.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <memory>
 #include <optional>
@@ -81,8 +82,17 @@ public:
     /// Also its parents; fine where it exists.
     virtual Result<void> make_directory(const Path& directory) = 0;
     virtual Result<void> sync_directory(const Path& directory) = 0;
-    /// What an unprivileged process may still write.
+    /// What an unprivileged process may still write. `unsupported` if the volume has no size.
     virtual Result<std::uint64_t> free_bytes(const Path& directory) = 0;
+    /// Returns the space that all files below the directory occupy.
+    virtual std::uint64_t occupied_bytes(const Path& /*directory*/) { return 0; }
+    /// Works like free_bytes() for a directory that may take at most `limit`, unless that is 0.
+    Result<std::uint64_t> free_bytes_within(const Path& directory, std::uint64_t limit) {
+        Result<std::uint64_t> free = free_bytes(directory);
+        if (limit == 0) return free;
+        const std::uint64_t left = limit - std::min(limit, occupied_bytes(directory));
+        return free.has_value() ? std::min(*free, left) : left;
+    }
     /// Returns how many more files can be created, or nothing if the volume reports no limit.
     virtual std::optional<std::uint64_t> free_inodes(const Path& /*directory*/) {
         return std::nullopt;

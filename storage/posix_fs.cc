@@ -271,7 +271,24 @@ Result<std::uint64_t> PosixFs::free_bytes(const Path& directory) {
     struct statvfs status {};
     if (::statvfs(directory.c_str(), &status) != 0)
         return failed("ask for the free space of", directory, errno);
+    if (status.f_blocks == 0)
+        return Error{
+            ErrorKind::unsupported, "the volume of " + directory.string() + " has no size"};
     return static_cast<std::uint64_t>(status.f_bavail) * status.f_frsize;
+}
+
+std::uint64_t PosixFs::occupied_bytes(const Path& directory) {
+    std::uint64_t bytes = 0;
+    std::error_code error;
+    // A file or a directory that is removed meanwhile counts as empty.
+    for (std::filesystem::directory_iterator entry(directory, error), end; !error && entry != end;
+         entry.increment(error)) {
+        struct stat status {};
+        if (::lstat(entry->path().c_str(), &status) != 0) continue;
+        bytes += static_cast<std::uint64_t>(status.st_blocks) * S_BLKSIZE;
+        if (S_ISDIR(status.st_mode)) bytes += occupied_bytes(entry->path());
+    }
+    return bytes;
 }
 
 std::optional<std::uint64_t> PosixFs::free_inodes(const Path& directory) {

@@ -20,6 +20,7 @@ public:
     Result<void> make_directory(const Path& directory) override;
     Result<void> sync_directory(const Path& directory) override;
     Result<std::uint64_t> free_bytes(const Path& directory) override;
+    std::uint64_t occupied_bytes(const Path& directory) override;
     std::optional<std::uint64_t> free_inodes(const Path& directory) override;
     Result<std::unique_ptr<FileLock>> lock(const Path& path) override;
 

@@ -78,8 +78,9 @@ Result<void> Reclaimer::run() {
         LVT_TRY(sweep(is_thorough));
         LVT_TRY(find_gone());
         cold_.allow_compactions(compacts);
+        // Publishers and copies wait for a thorough sweep, so the next one may follow sooner.
         const Milliseconds pause = std::max(kReclaimInterval, (now() - begin) * kReclaimShare);
-        store_.pause(pause, StoreContext::Phase::stopping);
+        store_.pause(is_thorough ? pause / kReclaimShare : pause, StoreContext::Phase::stopping);
     }
 }
 

@@ -10,6 +10,8 @@ namespace {
 constexpr std::uint64_t kSmallSegmentBytes = 1 << 20;
 /// A small file needs far less, but some file systems allocate in large units.
 constexpr std::uint64_t kReserveReleasedBytes = 1 << 20;
+/// Even without space, a retirement is not worth a table for less than this.
+constexpr std::uint64_t kShortJournalBytes = 512 << 10;
 
 constexpr std::string_view kFormat = "leveret data directory, format 1\n";
 
@@ -35,13 +37,13 @@ RocksStore::RocksStore(
                   store_.options.dir / "journal",
                   store_.options.segment_bytes,
                   store_.options.journal_bytes_max,
-                  [this] { return room_.make_room_for_journal(); },
+                  [this] { return ledger_.make_room_for_journal(); },
                   store_.options.starts_small ? kSmallSegmentBytes : store_.options.segment_bytes,
                   [this](std::uint32_t crc, const PlacedCommit& commit) {
                       return reader_.outlines().add(crc, commit);
                   }}),
       cold_(
-          store_, room_, journal_,
+          store_, ledger_, journal_,
           {[this](QueueUid queue) { reclaimer_.on_deleted(queue); },
            [this] { reclaimer_.on_compaction_failed(); }},
           std::move(rocks_files)),
@@ -107,6 +109,7 @@ Result<Lsn> RocksStore::recover(RecoveryVisitor& visitor) {
 Result<Lsn> RocksStore::replay(RecoveryVisitor& visitor) {
     Result<Lsn> last = journal_.open(cold_.applied_at_start(), [&](Lsn lsn, ByteView record) {
         (void)ballast_.count_data(record.size());
+        ledger_.reserve(lsn, record_room(record.size()));
         return visitor.on_commit(lsn, record);
     });
     if (last.has_error()) return last;
@@ -141,7 +144,11 @@ Result<void> RocksStore::start(StoreEvents events) {
     if (cold_.db() != nullptr) cold_.allow_compactions();
     retirer_.start();
     journal_.start({[this](Lsn lsn) { on_durable(lsn); }, fatal});
-    scratch_.start({store_.events().on_page, store_.events().on_pages_settled, fatal});
+    const auto on_pages_settled = [this](std::uint64_t bytes) {
+        ledger_.on_pages_settled(bytes);
+        store_.events().on_pages_settled(bytes);
+    };
+    scratch_.start({store_.events().on_page, on_pages_settled, fatal});
     reader_.start();
     reclaimer_.start();
     start_checker();
@@ -151,20 +158,21 @@ Result<void> RocksStore::start(StoreEvents events) {
 void RocksStore::append(Lsn lsn, Draft record) {
     appended_.store(lsn.value(), std::memory_order_relaxed);
     cold_.note_commit(lsn, record);
+    ledger_.reserve(lsn, record.disk_bytes());
     if (ballast_.count_data(record.size())) retirer_.fill_ballast();
     journal_.append(lsn, std::move(record));
 }
 
 void RocksStore::on_durable(Lsn lsn) {
-    room_.on_journal_written();
+    ledger_.on_journal_written();
     retirer_.on_durable();
     reclaimer_.on_durable();
     store_.events().on_durable(lsn);
     checker_.on_durable(lsn);
 }
 
-void RocksStore::on_retired(Lsn target, bool frees_space) {
-    reclaimer_.request_sweep(frees_space);
+void RocksStore::on_retired(Lsn target, bool is_thorough) {
+    reclaimer_.request_sweep(is_thorough);
     reader_.forget(target);
 }
 
@@ -173,13 +181,26 @@ void RocksStore::reclaim(QueueUid queue, Seq floor) {
     reclaimer_.raise_floor(queue, floor, appended());
 }
 
-void RocksStore::free_space() {
-    if (cold_.db() == nullptr) return;
-    retirer_.free_space();
-    reclaimer_.request_sweep(true);
+void RocksStore::write_page(PageId id, Draft bytes) {
+    ledger_.reserve_page(bytes.size());
+    scratch_.write(id, std::move(bytes));
 }
 
-bool RocksStore::release_reserve() { return room_.release(kReserveReleasedBytes, 0); }
+std::optional<std::uint64_t> RocksStore::check_space(std::uint64_t wanted_bytes) {
+    const std::optional<std::uint64_t> unreserved = ledger_.unreserved_bytes(journal_bytes());
+    if (!unreserved) return unreserved;
+    const std::uint64_t reserved = ledger_.reserved_bytes();
+    const bool is_short = *unreserved <= wanted_bytes;
+    // The journal gets a third of what is left, because its messages may all be consumed already.
+    const bool is_crowded =
+        is_short || *unreserved - wanted_bytes < 2 * (reserved + journal_.log().spare_bytes());
+    const std::uint64_t worthwhile = is_short ? kShortJournalBytes : store_.options.segment_bytes;
+    if (is_crowded)
+        retirer_.relieve({.empties_journal = reserved > worthwhile, .is_thorough = is_short});
+    return unreserved;
+}
+
+bool RocksStore::release_reserve() { return ledger_.release(kReserveReleasedBytes, 0); }
 
 Result<void> RocksStore::close() {
     begin_close();

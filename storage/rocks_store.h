@@ -40,14 +40,11 @@ public:
         retirer_.provide_snapshot(std::move(snapshot));
     }
     void reclaim(QueueUid queue, Seq floor) override;
-    void write_page(PageId id, Draft bytes) override { scratch_.write(id, std::move(bytes)); }
+    void write_page(PageId id, Draft bytes) override;
     void take_page(PageId id) override { scratch_.take(id); }
     void drop_page(PageId id) override { scratch_.drop(id); }
-    bool is_full() const override { return room_.is_full(); }
-    std::uint64_t usable_bytes() const override { return room_.usable_bytes(); }
-    std::uint64_t spare_bytes() const override { return room_.spare_bytes(); }
+    std::optional<std::uint64_t> check_space(std::uint64_t wanted_bytes) override;
     bool release_reserve() override;
-    void free_space() override;
     std::uint64_t memory_bytes() const override;
     StoreHealth health() const override {
         return {appended(), journal_.durable(), store_.damage()};
@@ -71,19 +68,19 @@ private:
     Result<Lsn> replay(RecoveryVisitor& visitor);
     void start_checker();
     void on_durable(Lsn lsn);
-    void on_retired(Lsn target, bool frees_space);
+    void on_retired(Lsn target, bool is_thorough);
     Lsn appended() const { return Lsn{appended_.load(std::memory_order_relaxed)}; }
 
     StoreContext store_;
     std::unique_ptr<FileLock> directory_lock_;
     std::atomic<std::uint64_t> appended_{0};
     Ballast ballast_;
-    DiskRoom room_{store_, ballast_, [this] { retirer_.on_ballast_used(); }};
+    DiskLedger ledger_{store_, ballast_, [this] { retirer_.on_ballast_used(); }};
     Journal journal_;
     ColdStore cold_;
     Retirer retirer_{
-        store_, ballast_, journal_, cold_, std::bind_front(&RocksStore::on_retired, this)};
-    StoreCopier copier_{store_, room_, journal_, cold_, retirer_};
+        store_, ballast_, ledger_, journal_, cold_, std::bind_front(&RocksStore::on_retired, this)};
+    StoreCopier copier_{store_, ledger_, journal_, cold_, retirer_};
     StoreReader reader_{
         store_, journal_, cold_, [this] { retirer_.retire_up_to(journal_.durable()); }};
     Reclaimer reclaimer_{store_, journal_, cold_};

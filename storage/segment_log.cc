@@ -214,6 +214,10 @@ void SegmentLog::give_back(SegmentPtr segment) {
     (void)fs_.remove(segment->path);
 }
 
+void SegmentLog::drop_spares() {
+    while (const SegmentPtr segment = take_free(0)) (void)fs_.remove(segment->path);
+}
+
 std::optional<Lsn> SegmentLog::target_of_retirement() const {
     const std::lock_guard lock(mutex_);
     if (bytes_in_use_ <= options_.bytes_max) return std::nullopt;
@@ -237,6 +241,11 @@ std::optional<Lsn> SegmentLog::next_segment_end(Lsn after) const {
 std::uint64_t SegmentLog::bytes() const {
     const std::lock_guard lock(mutex_);
     return bytes_in_use_;
+}
+
+std::uint64_t SegmentLog::spare_bytes() const {
+    const std::lock_guard lock(mutex_);
+    return bytes_free_;
 }
 
 }  // namespace lvt::storage

@@ -64,6 +64,8 @@ public:
     Result<void> read(std::span<const JournalSlice> slices, const SliceVisitor& visit);
     /// Commits up to `last` are needed no more.
     void recycle(Lsn last);
+    /// Removes the segments that wait to be used again.
+    void drop_spares();
 
     // Any thread.
 
@@ -73,6 +75,8 @@ public:
     std::optional<Lsn> next_segment_end(Lsn after) const;
     /// Octets of all segments in use.
     std::uint64_t bytes() const;
+    /// Returns the size of the segments that wait to be used again.
+    std::uint64_t spare_bytes() const;
 
 private:
     /// Where a record begins.

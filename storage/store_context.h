@@ -29,6 +29,10 @@ public:
     bool is_stopping() const { return phase_ == Phase::stopping; }
     /// Waits for the time. It returns false, at once, when `until` has begun.
     bool pause(Milliseconds time, Phase until);
+    /// Returns the volume's free space, within StoreOptions::volume_bytes.
+    Result<std::uint64_t> free_bytes() const {
+        return fs.free_bytes_within(options.dir, options.volume_bytes);
+    }
     const StoreEvents& events() const { return events_; }
     /// Reports the first failure. One before start() is not reported, because it will recur.
     void fatal(Error error);

@@ -67,7 +67,7 @@ Result<void> StoreCopier::run() {
 /// Nothing in a commit that waits for space has been confirmed, so a copy is complete without it.
 void StoreCopier::await_durable(Lsn upto) {
     constexpr Milliseconds kCheckInterval{5};
-    while (journal_.durable() < upto && !room_.journal_waits())
+    while (journal_.durable() < upto && !ledger_.journal_waits())
         if (!store_.pause(kCheckInterval, StoreContext::Phase::stopping)) return;
 }
 

@@ -10,9 +10,9 @@ namespace lvt::storage {
 class StoreCopier {
 public:
     StoreCopier(
-        StoreContext& store, const DiskRoom& room, Journal& journal, ColdStore& cold,
+        StoreContext& store, const DiskLedger& ledger, Journal& journal, ColdStore& cold,
         Retirer& retirer)
-        : store_(store), room_(room), journal_(journal), cold_(cold), retirer_(retirer) {}
+        : store_(store), ledger_(ledger), journal_(journal), cold_(cold), retirer_(retirer) {}
 
     /// The copy begins when `upto` is durable, or cannot be written for lack of space.
     void copy_to(CopyRequest request, Lsn upto);
@@ -40,7 +40,7 @@ private:
     Result<Lsn> await_end(const Copy& wanted);
 
     StoreContext& store_;
-    const DiskRoom& room_;
+    const DiskLedger& ledger_;
     Journal& journal_;
     ColdStore& cold_;
     Retirer& retirer_;

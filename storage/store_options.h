@@ -9,6 +9,9 @@ namespace lvt::storage {
 /// With this file in the data directory, a start repairs tables that keep RocksDB from opening.
 inline constexpr const char* kTableLossPermission = "without-damaged-tables";
 
+/// An idle store keeps one segment and its ballast, which together must stay small.
+inline constexpr std::uint64_t kSegmentBytesMax = std::uint64_t{32} << 20;
+
 struct StoreOptions {
     Path dir;
     /// Above it the oldest segments of the journal are retired into RocksDB.
@@ -23,6 +26,8 @@ struct StoreOptions {
     std::uint64_t journal_index_bytes = 16ull << 20;
     /// The largest size of the Ballast, which lets the journal go on when the disk is full; 0 = none.
     std::uint64_t ballast_bytes = 64ull << 20;
+    /// The directory may take at most this much, although its file system has more; 0 = no limit.
+    std::uint64_t volume_bytes = 0;
     /// RocksDB's table files that are open at once; 0 = all.
     int open_tables_max = 0;
     /// The store keeps an EndMark, so that a start notices a journal that has lost its end.

@@ -4,7 +4,6 @@
 #include "broker/config/feature.h"
 #include "broker/core/context/message_clock.h"
 #include "broker/node/set_aside.h"
-#include "broker/node/space_relief.h"
 
 #include <fcntl.h>
 
@@ -95,22 +94,18 @@ void Application::make_watch() {
         if (node_.member) return node_.member->report_alarm(alarm);
         node_.thread->call([alarm](Core& core, Time now) { core.on_alarm(alarm, now); });
     };
-    hooks.on_second = [this, relief = SpaceRelief(), origin = Milliseconds()]() mutable {
+    hooks.on_second = [this, origin = Milliseconds()]() mutable {
         // An idle core needs a turn to store a step of the clock.
         const Time now = node_.clock.now();
         if (const Milliseconds before = std::exchange(origin, now.wall - now.monotonic);
             std::chrono::abs(origin - before) > MessageClock::kTolerance)
             node_.thread->call([](Core&, Time) {});
-        if (node_.store) relief.check(*node_.core, *node_.store);
         node_.clients.bodies().look();
         if (node_.member) return node_.member->check_storage();
         if (node_.storage_watch) node_.storage_watch->check(node_.clock.now().monotonic);
     };
-    hooks.before_check = [this] {
-        node_.core->free_sparse_chunks();
-        if (node_.store) node_.core->set_spare_disk_bytes(node_.store->spare_bytes());
-    };
-    hooks.store_is_full = [this] { return node_.store && node_.store->is_full(); };
+    hooks.before_check = [this] { node_.core->free_sparse_chunks(); };
+    hooks.check_space = [this](std::uint64_t wanted_bytes) { return check_space(wanted_bytes); };
     hooks.on_memory_short = [this](std::uint64_t excess_bytes, bool persists) {
         node_.thread->call([excess_bytes, persists](Core& core, Time now) {
             core.relieve_memory(excess_bytes, persists, now);
@@ -126,10 +121,6 @@ void Application::make_watch() {
                    node_.clients.bodies().bytes() + node_.http_memory->used_bytes();
         };
     }
-    hooks.store_lacks_spare = [this] {
-        return node_.store && node_.store->spare_bytes() < node_.budgets.unsynced_bytes_max;
-    };
-    hooks.store_usable_bytes = [this] { return node_.store->usable_bytes(); };
     WatchLimits limits{
         config.memory_limit_bytes,
         config.disk_free_limit_bytes,
@@ -138,6 +129,14 @@ void Application::make_watch() {
     node_.watch = std::make_unique<ResourceWatch>(
         std::move(limits), node_.thread->loop(), node_.clock, node_.log, std::move(hooks));
     node_.thread->set_on_growth([this](std::uint64_t bytes) { node_.watch->count_read(bytes); });
+}
+
+std::optional<std::uint64_t> Application::check_space(std::uint64_t wanted_bytes) {
+    if (!node_.store) return std::nullopt;
+    const std::optional<std::uint64_t> unreserved = node_.store->check_space(wanted_bytes);
+    if (node_.core->renew_disk_credit(unreserved.value_or(UINT64_MAX)))
+        node_.thread->call([](Core& core, Time now) { core.on_disk_credit(now); });
+    return unreserved;
 }
 
 Result<void> Application::open_control() {

@@ -57,6 +57,8 @@ private:
     Result<void> build();
     Result<void> recover();
     void make_watch();
+    /// Measures the store's space for the core and for the ResourceWatch.
+    std::optional<std::uint64_t> check_space(std::uint64_t wanted_bytes);
     Result<void> open_control();
     void run();
     void fail(Error error);

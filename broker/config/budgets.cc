@@ -1,7 +1,7 @@
 #include "broker/config/budgets.h"
 
 #include "broker/config/host/descriptor_shares.h"
-#include "broker/config/host/machine.h"
+#include "storage/posix_fs.h"
 
 #include <algorithm>
 #include <limits>
@@ -13,12 +13,13 @@ Budgets budgets_of(const Config& config, std::uint64_t volume_bytes) {
     Budgets budgets;
     budgets.store = storage::budgets_for(volume_bytes, config.memory_total_bytes);
     budgets.store.dir = config.data_dir.string();
+    budgets.store.volume_bytes = config.storage.volume_bytes;
     budgets.store.marks_end = true;
     budgets.store.verify_interval = config.storage.verify_interval;
     if (config.storage.journal_bytes != 0) {
         budgets.store.journal_bytes_max = config.storage.journal_bytes;
         budgets.store.segment_bytes =
-            std::clamp(config.storage.journal_bytes / 8, kMegabyte, 64 * kMegabyte);
+            std::clamp(config.storage.journal_bytes / 8, kMegabyte, storage::kSegmentBytesMax);
     }
     if (config.storage.memtable_bytes != 0)
         budgets.store.memtable_bytes = config.storage.memtable_bytes;
@@ -49,7 +50,7 @@ Budgets budgets_of(const Config& config, std::uint64_t volume_bytes) {
     budgets.http_bytes_max =
         std::max({std::min(limit, total - limit) / 2, total / 16, 16 * kMegabyte});
     budgets.disk_bytes = volume_bytes;
-    budgets.disk_reserve_bytes = std::min(volume_bytes / 8, 256 * kMegabyte);
+    budgets.disk_reserve_bytes = std::min(volume_bytes / 32, 256 * kMegabyte);
     return budgets;
 }
 
@@ -63,9 +64,17 @@ std::optional<std::uint64_t> pinned_bytes_max(
     return watermark_bytes - std::clamp(others, watermark_bytes / 4, watermark_bytes / 2);
 }
 
+Result<Volume> data_volume_of(const Config& config) {
+    Result<Volume> volume = volume_of(config.data_dir);
+    const std::uint64_t limit = config.storage.volume_bytes;
+    if (volume.has_error() || limit == 0) return volume;
+    const Result<std::uint64_t> free = storage::PosixFs().free_bytes_within(config.data_dir, limit);
+    return Volume{volume->total_bytes == 0 ? limit : std::min(limit, volume->total_bytes), *free};
+}
+
 Result<Budgets> measure_budgets(const Config& config) {
     if (config.data_dir.empty()) return budgets_of(config, 0);
-    Result<Volume> volume = volume_of(config.data_dir);
+    Result<Volume> volume = data_volume_of(config);
     if (volume.has_error()) return std::move(volume).error();
     Budgets budgets = budgets_of(config, volume->total_bytes);
     budgets.store.open_tables_max = descriptor_shares(open_files_max()).tables_max;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/config/config.h"
+#include "broker/config/host/machine.h"
 #include "storage/store_options.h"
 
 namespace lvt::broker {
@@ -13,7 +14,7 @@ struct Budgets {
     std::uint64_t body_bytes_max = 0;
     /// Of all that clients of HTTP cause: bodies, what is parsed of them, answers. Bytes.
     std::uint64_t http_bytes_max = 0;
-    /// What the store needs on its volume to go on with what it has when publishers have been stopped. Bytes.
+    /// Publishers leave this much unreserved, so that dead letters, moves and workers can go on.
     std::uint64_t disk_reserve_bytes = 0;
     // Of CoreOptions. Bytes.
 
@@ -39,6 +40,9 @@ struct Budgets {
 /// nothing for a watermark so low that it can only be meant to block publishers.
 [[nodiscard]] std::optional<std::uint64_t> pinned_bytes_max(
     std::uint64_t watermark_bytes, const storage::StoreOptions& store);
+
+/// Returns the volume of the data directory, within the setting store.volume_size.
+[[nodiscard]] Result<Volume> data_volume_of(const Config& config);
 
 /// Measures the volume of the data directory.
 [[nodiscard]] Result<Budgets> measure_budgets(const Config& config);

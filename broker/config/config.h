@@ -107,6 +107,7 @@ struct StorageOverrides {
     std::uint64_t memtable_bytes = 0;
     std::uint64_t cache_bytes = 0;
     std::uint64_t ballast_bytes = 0;
+    std::uint64_t volume_bytes = 0;
     /// The time between two verifications of the stored data; 0 disables them.
     Milliseconds verify_interval{0};
 };

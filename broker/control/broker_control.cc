@@ -1,5 +1,6 @@
 #include "broker/control/broker_control.h"
 
+#include "broker/config/budgets.h"
 #include "broker/config/feature.h"
 #include "broker/control/operate_control.h"
 #include "broker/control/verb_groups.h"
@@ -248,7 +249,7 @@ private:
             if (disk) names.emplace_back("free disk space alarm");
             return names;
         };
-        const Result<Volume> volume = volume_of(config_.data_dir);
+        const Result<Volume> volume = data_volume_of(config_);
         const Milliseconds uptime = clock_.now().monotonic - started_;
         return {
             {"node", config_.node_name},

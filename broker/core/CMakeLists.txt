@@ -119,7 +119,6 @@ leveret_library(leveret_core CORE_HEADERS
         admin/discard_job.cc
         admin/event_exchange.cc
         admin/move_job.cc
-        admin/move_space.cc
         admin/peek_job.cc
         admin/queue_jobs.cc
         admin/queue_operations.cc
@@ -136,8 +135,8 @@ leveret_library(leveret_core CORE_HEADERS
         api/stats_history.cc
         context/change_pipeline.cc
         context/client_limits.cc
-        context/copy_budget.cc
         context/deprecation.cc
+        context/disk_credit.cc
         context/message_clock.cc
         context/own_queue_share.cc
         context/pending_bindings.cc

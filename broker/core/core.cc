@@ -56,7 +56,10 @@ void Core::set_refuses_clients(bool refuses, Time now) {
 }
 void Core::free_sparse_chunks() { state_->free_sparse_chunks(); }
 void Core::set_pinned_bytes_max(std::uint64_t bytes) { state_->set_pinned_bytes_max(bytes); }
-void Core::set_spare_disk_bytes(std::uint64_t bytes) { state_->set_spare_disk_bytes(bytes); }
+bool Core::renew_disk_credit(std::uint64_t unreserved_bytes) {
+    return state_->renew_disk_credit(unreserved_bytes);
+}
+void Core::on_disk_credit(Time now) { state_->on_disk_credit(now); }
 bool Core::reserve_memory(MemoryShare& share, std::uint64_t bytes, std::uint64_t spare_bytes) {
     return state_->reserve_memory(share, bytes, spare_bytes);
 }
@@ -98,7 +101,6 @@ bool Core::set_tracing(ByteView vhost, bool on) { return state_->set_tracing(vho
 BrokerReading Core::stats() const { return state_->stats(); }
 ObjectTotals Core::object_totals() const { return state_->object_totals(); }
 AlarmState Core::alarm() const { return state_->alarm(); }
-bool Core::is_any_volume_full() const { return state_->is_any_volume_full(); }
 const StorageFindings& Core::findings() const { return state_->context().findings; }
 Milliseconds Core::message_time(Time now) const { return state_->context().clock.at(now); }
 void Core::hold_message_clock() { state_->context().clock.hold(); }
@@ -206,6 +208,7 @@ void CoreState::on_stream_ended(RemoteNode& peer) {
     if (auto deletions = silent_nodes_.on_stream_ended(peer); !deletions.empty())
         (void)changes_.propose(ChangeDefinitions{std::move(deletions), {}}, Proposal::Nothing{});
     confirms_.lose_publishes(peer);
+    core_.disk.set_peer(peer.id, DiskCredit::kAmpleBytes);
     flow_control_.refresh();
 }
 
@@ -230,10 +233,18 @@ void CoreState::settle_up_to(storage::Lsn lsn) {
     flow_control_.release_if_any();
 }
 
-void CoreState::set_spare_disk_bytes(std::uint64_t bytes) {
-    core_.copies.renew(bytes - std::min(bytes, core_.commits.unsynced_bytes()));
-    for (const auto& [id, peer] : peers_.all()) core_.copies.limit_for_peer(peer->alarm);
+bool CoreState::renew_disk_credit(std::uint64_t unreserved_bytes) {
+    const std::uint64_t reported = core_.disk.reported_bytes();
+    core_.disk.renew(unreserved_bytes);
     core_.own_queues.measure(core_.topology, core_.now.monotonic, core_.log);
+    return flow_control_.holds_any() ||
+           (core_.clustered() && core_.disk.reported_bytes() != reported);
+}
+
+void CoreState::on_disk_credit(Time now) {
+    core_.now = now;
+    for (const auto& [id, peer] : peers_.all()) flow_control_.send_alarm(*peer);
+    flow_control_.release_if_any();
 }
 
 bool CoreState::reserve_memory(MemoryShare& share, std::uint64_t bytes, std::uint64_t spare_bytes) {

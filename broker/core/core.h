@@ -82,14 +82,15 @@ public:
     void free_sparse_chunks();
     /// Replaces CoreOptions::pinned_bytes_max.
     void set_pinned_bytes_max(std::uint64_t bytes);
-    /// Takes DurableStore::spare_bytes(). Once it has been called, it must be called regularly.
-    void set_spare_disk_bytes(std::uint64_t bytes);
+    /// Takes DurableStore::check_space(), between two turns. Once it has been called, it must be
+    /// called regularly. Returns true if on_disk_credit() must follow.
+    bool renew_disk_credit(std::uint64_t unreserved_bytes);
+    /// Reports the credit to the other nodes, and resumes the publishers that wait for it.
+    void on_disk_credit(Time now);
     /// Charges `bytes` like a definition until `share` ends, if `spare_bytes` more would fit too.
     /// Otherwise it returns false. The share must not outlive the core.
     bool reserve_memory(MemoryShare& share, std::uint64_t bytes, std::uint64_t spare_bytes);
     AlarmState alarm() const;
-    /// Returns true if the volume of this node or a peer has room only for acks and purges.
-    bool is_any_volume_full() const;
     const StorageFindings& findings() const;
 
     /// Returns the clock that measures TTLs and delays (MessageClock).

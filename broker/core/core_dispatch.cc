@@ -251,7 +251,7 @@ void CoreState::on_due(Waiter& waiter) {
 }
 
 Result<void> CoreState::take(RemoteNode& peer, PeerItem& item) {
-    if (flow_control_.take_alarm(peer, item) || mover_.take_backlog_item(peer, item)) return {};
+    if (flow_control_.take_alarm(peer, item)) return {};
     const auto visit = [&]<class Item>(Item& one) -> Result<void> {
         if constexpr (requires { forwarded_sessions_.handle(peer, one); }) {
             return forwarded_sessions_.handle(peer, one);

@@ -115,10 +115,10 @@ public:
     }
     void free_sparse_chunks() { chunk_watch_.check(core_.topology, core_.pool); }
     void set_pinned_bytes_max(std::uint64_t bytes) { core_.pinned.set_limit(bytes); }
-    void set_spare_disk_bytes(std::uint64_t bytes);
+    bool renew_disk_credit(std::uint64_t unreserved_bytes);
+    void on_disk_credit(Time now);
     bool reserve_memory(MemoryShare& share, std::uint64_t bytes, std::uint64_t spare_bytes);
     AlarmState alarm() const { return core_.own_alarm; }
-    bool is_any_volume_full() const { return core_.alarm.disk_is_full; }
     void on_timer(Time now);
     void catch_up(Time now);
     PendingWork pending_work() const;

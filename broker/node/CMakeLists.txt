@@ -14,7 +14,6 @@ leveret_library(leveret_node COLD CORE_HEADERS
         queue_rescue.cc
         resource_watch.cc
         set_aside.cc
-        space_relief.cc
         standalone.cc
         startup_definitions.cc
         storage_watch.cc

@@ -142,7 +142,7 @@ Result<storage::Lsn> NodeParts::recover() {
         last = *found;
         if (last < foreign && foreign != kAllCommits)
             return short_copy_error(config.data_dir, last, foreign);
-        core->set_spare_disk_bytes(store->spare_bytes());
+        if (const auto unreserved = store->check_space(0)) core->renew_disk_credit(*unreserved);
         storage_watch = std::make_unique<StorageWatch>(*core, *store, log);
     }
     LVT_TRY(core->finish_recovery(last, message_clock.now()));

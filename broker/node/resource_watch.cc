@@ -13,12 +13,10 @@ namespace {
 constexpr Milliseconds kInterval{1000};
 /// Other programs can fill the volume of an idle node.
 constexpr Milliseconds kIdleCheckInterval{5000};
-/// The store takes space some time after its data was counted, and a waiting move must learn that.
-constexpr Milliseconds kFullVolumeInterval{25};
 constexpr Milliseconds kPersistentAlarm{10'000};
 
-/// Looked at whenever a quarter of the memory that is left could have been read, or this part of the disk: an octet that was read may be
-/// in the journal, in a page and twice in the store, until it is compacted. Within these bounds.
+/// A check follows whenever a quarter of the memory that is left, or this part of the disk, could
+/// have been used, within the bounds below.
 constexpr std::uint64_t kDiskShare = 16;
 constexpr std::uint64_t kUnwatchedMin = 4 * 1024 * 1024;
 constexpr std::uint64_t kUnwatchedMax = 256 * 1024 * 1024;
@@ -29,8 +27,6 @@ constexpr std::uint64_t kTrimWorth = 4 * 1024 * 1024;
 constexpr Milliseconds kTrimPauseMin{2'000};
 constexpr std::uint64_t kSparingLimitMin = 24 * 1024 * 1024;
 constexpr Milliseconds kTrimPauseMax{60'000};
-/// A volume is nearly full if less than this is free besides the store's reserve.
-constexpr std::uint64_t kCriticalFreeBytes = 50'000'000;
 /// An embedded node is charged this much for its threads and buffers.
 constexpr std::uint64_t kIdleNodeBytes = std::uint64_t{2} << 20;
 
@@ -48,8 +44,7 @@ ResourceWatch::ResourceWatch(
           trim();
           check();
           if (alarm_.memory && hooks_.on_memory_short) ask_for_relief();
-      }),
-      full_volume_timer_(loop, [this] { report(with_usable_bytes(alarm_)); }) {
+      }) {
     check_soon();
 }
 
@@ -72,21 +67,13 @@ void ResourceWatch::set_disk_free_limit(std::uint64_t bytes) {
 void ResourceWatch::check() {
     if (hooks_.before_check) hooks_.before_check();
     count_own_memory();
-    AlarmState alarm = check_disk();
-    alarm.disk_is_full = alarm.disk && hooks_.store_lacks_spare && hooks_.store_lacks_spare();
+    AlarmState alarm;
+    alarm.disk = disk_is_short();
     alarm.memory = memory_is_short();
     alarm.spares_small = alarm.memory && spares_small();
     alarm.spares_links = alarm.memory && spares_links();
-    report(with_usable_bytes(alarm));
+    report(alarm);
     schedule();
-}
-
-AlarmState ResourceWatch::with_usable_bytes(AlarmState alarm) const {
-    // Each change is sent to the other nodes, so the figure is coarse.
-    constexpr std::uint64_t kStepBytes = std::uint64_t{1} << 20;
-    if (alarm.disk_is_full)
-        alarm.disk_usable_bytes = hooks_.store_usable_bytes() / kStepBytes * kStepBytes;
-    return alarm;
 }
 
 void ResourceWatch::schedule() {
@@ -169,28 +156,27 @@ bool ResourceWatch::spares_links() const {
            memory_used_bytes() <= limits_.memory_bytes + links;
 }
 
-AlarmState ResourceWatch::check_disk() {
-    disk_left_bytes_ = kUnwatchedMax * kDiskShare;
-    if (hooks_.store_is_full && hooks_.store_is_full())
-        return {.disk = true, .disk_is_critical = true};
-    if (limits_.disk_free_bytes == 0 || limits_.data_dir.empty()) return {};
+std::optional<std::uint64_t> ResourceWatch::measure_disk(std::uint64_t wanted_bytes) const {
+    const auto unreserved = hooks_.check_space ? hooks_.check_space(wanted_bytes) : std::nullopt;
+    if (unreserved || limits_.data_dir.empty()) return unreserved;
     const Result<Volume> volume = volume_of(limits_.data_dir);
-    if (volume.has_error()) return {};
-    const std::uint64_t reserve = limits_.disk_reserve_bytes;
-    const std::uint64_t needed = limits_.disk_free_bytes + reserve;
+    if (volume.has_error() || volume->total_bytes == 0) return std::nullopt;
+    return volume->free_bytes;
+}
+
+bool ResourceWatch::disk_is_short() {
     const std::uint64_t spilled = hooks_.spilled_bytes ? hooks_.spilled_bytes() : 0;
-    const std::uint64_t free = volume->free_bytes + std::min(spilled, spill_allowance_bytes());
-    disk_left_bytes_ = free > needed ? free - needed : 0;
-    // What a compaction takes and gives back is no reason to let publishers go and stop them again.
-    const bool is_short = alarm_.disk ? free <= disk_alarm_bytes() : free < needed;
-    return {.disk = is_short, .disk_is_critical = is_short && free < kCriticalFreeBytes + reserve};
+    // The alarm ends later than it begins, so that publishers do not stop after each message.
+    const std::uint64_t wanted =
+        (alarm_.disk ? disk_alarm_bytes() : limits_.disk_free_bytes + limits_.disk_reserve_bytes) -
+        std::min(spilled, spill_allowance_bytes());
+    const std::optional<std::uint64_t> unreserved = measure_disk(wanted);
+    disk_left_bytes_ =
+        unreserved ? *unreserved - std::min(*unreserved, wanted) : kUnwatchedMax * kDiskShare;
+    return disk_left_bytes_ == 0;
 }
 
 void ResourceWatch::report(AlarmState now_on) {
-    if (now_on.disk_is_full) {
-        const Milliseconds now = clock_.now().monotonic;
-        full_volume_timer_.arm_at_latest(now + kFullVolumeInterval, now);
-    }
     if (now_on == alarm_) return;
     if (now_on.memory != alarm_.memory)
         log_.log(

@@ -18,9 +18,8 @@ namespace lvt::broker {
 struct WatchLimits {
     /// The memory alarm is on above this much memory; 0 = never.
     std::uint64_t memory_bytes = 0;
-    /// Free space of the data directory's volume below which the disk alarm is on; 0 = never.
+    /// The disk alarm is on if less than the sum of these two is unreserved.
     std::uint64_t disk_free_bytes = 0;
-    /// More than that must be free: what the store needs to go on with what it has (segments, compactions).
     std::uint64_t disk_reserve_bytes = 0;
     /// Empty: a broker in memory.
     std::filesystem::path data_dir;
@@ -34,8 +33,9 @@ public:
         std::function<void(AlarmState)> on_alarm;
         /// Called with each periodic check; may be empty.
         std::function<void()> on_second = nullptr;
-        /// Whether the store has met a full disk, or a quota that no figure of the volume shows; may be empty.
-        std::function<bool()> store_is_full = nullptr;
+        /// Works like DurableStore::check_space(). Without a result, the volume's free space counts.
+        std::function<std::optional<std::uint64_t>(std::uint64_t wanted_bytes)> check_space =
+            nullptr;
         /// Called once per second during a memory alarm, with the bytes above the limit. The alarm
         /// `persists` when it has outlasted the buffers that drain by themselves. May be empty.
         std::function<void(std::uint64_t excess_bytes, bool persists)> on_memory_short = nullptr;
@@ -48,10 +48,6 @@ public:
         std::function<std::uint64_t()> own_bytes = nullptr;
         /// It is called before each check, and may be empty.
         std::function<void()> before_check = nullptr;
-        /// Returns true if what other nodes have sent may exceed the spare space; may be empty.
-        std::function<bool()> store_lacks_spare = nullptr;
-        /// Returns DurableStore::usable_bytes(). It must be set if `store_lacks_spare` is.
-        std::function<std::uint64_t()> store_usable_bytes = nullptr;
         /// Returns the disk space that waiting links use; may be empty.
         std::function<std::uint64_t()> spilled_bytes = nullptr;
     };
@@ -77,9 +73,7 @@ public:
     std::uint64_t disk_free_limit_bytes() const { return limits_.disk_free_bytes; }
     /// Returns the free space that is enough to end a disk alarm.
     std::uint64_t disk_alarm_bytes() const {
-        return limits_.disk_free_bytes == 0
-                   ? 0
-                   : limits_.disk_free_bytes + limits_.disk_reserve_bytes / 4 * 5;
+        return limits_.disk_free_bytes + limits_.disk_reserve_bytes / 4 * 5;
     }
     /// Returns how much of the spill files counts as free space, because an alarm would block the
     /// links that free them.
@@ -101,9 +95,8 @@ private:
     void ask_for_relief();
     /// Sets the bytes that may be counted before the next check, and schedules that check.
     void schedule();
-    /// Returns the fields of the alarm that are about the disk.
-    AlarmState check_disk();
-    AlarmState with_usable_bytes(AlarmState alarm) const;
+    std::optional<std::uint64_t> measure_disk(std::uint64_t wanted_bytes) const;
+    bool disk_is_short();
     bool spares_small() const;
     bool spares_links() const;
     void report(AlarmState now_on);
@@ -114,8 +107,6 @@ private:
     LogSink& log_;
     Hooks hooks_;
     LoopTimer timer_;
-    /// It measures the usable bytes of a full volume between the checks.
-    LoopTimer full_volume_timer_;
     AlarmState alarm_;
     /// What may be read before the disk could be short.
     std::uint64_t disk_left_bytes_ = 0;

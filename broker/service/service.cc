@@ -1,5 +1,6 @@
 #include "broker/service/service.h"
 
+#include "broker/config/budgets.h"
 #include "broker/config/host/machine.h"
 #include "broker/net/io/socket_address.h"
 
@@ -42,7 +43,7 @@ ToldFacts NodeContext::facts() const {
     out.uptime_ms = static_cast<std::uint64_t>((clock.now().monotonic - started).count());
     out.memory_bytes = watch->memory_used_bytes();
     out.memory_limit_bytes = watch->memory_limit_bytes();
-    const Result<Volume> volume = volume_of(config.data_dir);
+    const Result<Volume> volume = data_volume_of(config);
     out.disk_free_bytes = volume.has_value() ? volume->free_bytes : 0;
     out.disk_free_limit_bytes = watch->disk_free_limit_bytes();
     out.files_open = open_files();

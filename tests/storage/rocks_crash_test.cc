@@ -25,6 +25,8 @@ StoreOptions small_options() {
     return options;
 }
 
+bool is_full(RocksLife& life) { return life.store().check_space(0) == 0u; }
+
 /// Commits, retirements and reclaims until the disk dies or `commits` are durable.
 void live(RocksLife& life, SeededRandom& random, int commits) {
     for (int i = 0; i < commits && !life.error; ++i) {
@@ -153,20 +155,42 @@ TEST(RocksCrash, AFullDiskUsesTheBallastThenWaitsForRoom) {
     life.commit();
     ASSERT_TRUE(life.retire_early());
     ASSERT_TRUE(fs.exists("/data/ballast").value());
-    EXPECT_FALSE(life.store().is_full());
+    EXPECT_FALSE(is_full(life));
     fs.set_capacity(1 << 20);
     while (fs.exists("/data/ballast").value()) {
         life.commit();
         life.pump();
     }
-    EXPECT_TRUE(life.store().is_full());
+    EXPECT_TRUE(is_full(life));
     for (int i = 0; i < 100; ++i) life.commit();
     fs.set_capacity(100 << 20);
     ASSERT_TRUE(life.wait_durable()) << life.error->message;
     life.check();
     // Whole again, though nothing else happens.
-    while (life.store().is_full()) std::this_thread::yield();
+    while (!fs.exists("/data/ballast").value() || is_full(life)) life.pump();
     EXPECT_EQ(fs.content("/data/ballast").size(), options.ballast_bytes);
+}
+
+TEST(DiskLedger, ARetirementNeedsNoSpaceThatWasUnreserved) {
+    FaultyFs fs;
+    fs.set_capacity(8 << 20);
+    StoreOptions options = small_options();
+    options.journal_bytes_max = 4 << 20;
+    options.ballast_bytes = 256 << 10;
+    RocksLife life(fs, options, 12, {.large_one_in = 0, .settles = 0}, rocks_files_on(fs));
+    ASSERT_TRUE(life.open());
+    const std::uint64_t empty = life.store().check_space(0).value();
+    EXPECT_EQ(empty >> 16, ((8u << 20) - (288u << 10)) >> 16);
+    while (life.store().journal_bytes() < 1 << 20) {
+        life.commit();
+        ASSERT_TRUE(life.wait_durable());
+    }
+    const std::uint64_t before = life.store().check_space(0).value();
+    EXPECT_LT(before, empty - 900'000);
+    ASSERT_TRUE(life.retire_early());
+    // The store gives its spare segments back only when their space is wanted.
+    while (life.store().check_space(before) < before - 100'000) life.pump();
+    life.check();
 }
 
 TEST(Ballast, GrowsWithTheDataUpToItsLimit) {
@@ -203,7 +227,7 @@ TEST(RocksCrash, AStopDoesNotWaitForRoom) {
     life.commit();
     ASSERT_TRUE(life.wait_durable());
     fs.set_capacity(fs.used_bytes());
-    while (!life.store().is_full()) {
+    while (!is_full(life)) {
         life.commit();
         life.pump();
     }
@@ -245,11 +269,11 @@ TEST(RocksCrash, AQuotaThatIsUsedUpIsWaitedOut) {
     ASSERT_TRUE(life.wait_durable());
     fs.set_capacity(fs.used_bytes() + 8000, FaultyFs::kUsedUpQuota);
     life.store().retire_early();
-    while (!life.store().is_full()) life.pump();
+    while (!is_full(life)) life.pump();
     fs.set_capacity(100 << 20);
     ASSERT_TRUE(life.wait([&] { return life.retired >= life.model.last(); }))
         << life.error->message;
-    EXPECT_FALSE(life.store().is_full());
+    EXPECT_FALSE(is_full(life));
     life.check();
 }
 

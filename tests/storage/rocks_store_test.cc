@@ -292,8 +292,10 @@ TEST(StoreOptions, FollowTheMachine) {
     EXPECT_EQ(marathon.segment_bytes, 16 * kMegabyte);
     EXPECT_EQ(marathon.memtable_bytes, 32 * kMegabyte);
     EXPECT_EQ(marathon.cache_bytes, 32 * kMegabyte);
-    EXPECT_EQ(marathon.ballast_bytes, 64 * kMegabyte);
-    EXPECT_EQ(budgets_for(1ull << 40, 1ull << 36).journal_bytes_max, 512 * kMegabyte);
+    EXPECT_EQ(marathon.ballast_bytes, 48 * kMegabyte);
+    const StoreOptions large = budgets_for(1ull << 40, 1ull << 36);
+    EXPECT_EQ(large.journal_bytes_max, 512 * kMegabyte);
+    EXPECT_LT(large.segment_bytes + large.ballast_bytes, 120 * kMegabyte);
     EXPECT_EQ(budgets_for(100 * kMegabyte, 100 * kMegabyte).journal_bytes_max, 64 * kMegabyte);
 }
 

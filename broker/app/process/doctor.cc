@@ -5,6 +5,7 @@
 #include "broker/app/process/access_findings.h"
 #include "broker/app/process/doctor_definitions.h"
 #include "broker/app/process/scratch_directory.h"
+#include "broker/config/budgets.h"
 #include "broker/config/feature.h"
 #include "broker/config/host/data_dir.h"
 #include "broker/config/host/machine.h"
@@ -134,7 +135,7 @@ bool has_other_members(const std::filesystem::path& data_dir) {
 Finding examine_data_directory(const Config& config) {
     if (const Result<void> writable = check_data_directory(config.data_dir); writable.has_error())
         return {FindingKind::problem, writable.error().message};
-    const Result<Volume> volume = volume_of(config.data_dir);
+    const Result<Volume> volume = data_volume_of(config);
     if (volume.has_error()) return {FindingKind::problem, volume.error().message};
     const std::string text = fmt::format(
         "data directory {}: {:.1f} GB are free",

@@ -1,5 +1,6 @@
 // PrometheusServer serves the metrics on a thread of its own, between its listeners and the core.
 #include "broker/app/services/features.h"
+#include "broker/config/budgets.h"
 #include "broker/config/host/machine.h"
 #include "broker/http/parted_answer.h"
 #include "broker/management/api/http_login.h"
@@ -163,7 +164,7 @@ private:
         facts.started_at_s = started_.wall.count() / kMillisecondsInASecond;
         facts.uptime_s = (now.monotonic - started_.monotonic).count() / kMillisecondsInASecond;
         facts.memory_bytes = node_.watch->memory_used_bytes();
-        const Result<Volume> volume = volume_of(config.data_dir);
+        const Result<Volume> volume = data_volume_of(config);
         facts.disk_free_bytes = volume.has_value() ? volume->free_bytes : 0;
         facts.open_files = open_files();
         facts.open_files_max = open_files_max();

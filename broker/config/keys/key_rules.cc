@@ -40,6 +40,11 @@ Expected take_journal_bytes(const std::string& value, std::uint64_t& out) {
     return take_bytes(value, 0, std::uint64_t{1} << 40, out);
 }
 
+Expected take_volume_bytes(const std::string& value, std::uint64_t& out) {
+    // The working area would leave a smaller volume no space for messages.
+    return take_bytes(value, std::uint64_t{64} << 20, std::uint64_t{1} << 60, out);
+}
+
 constexpr int kSocketBytesMax = 1 << 30;
 
 #define TAKE(expression)                                                          \
@@ -192,6 +197,9 @@ const KeyRule
             {"store.ballast_size",
              nullptr,
              TAKE(take_journal_bytes(value, d.config.storage.ballast_bytes))},
+            {"store.volume_size",
+             nullptr,
+             TAKE(take_volume_bytes(value, d.config.storage.volume_bytes))},
             {"store.verify_interval",
              "86400000",
              TAKE(take_milliseconds(value, 0, d.config.storage.verify_interval))},

@@ -132,6 +132,7 @@ void add_storage_values(const Config& config, ValuesInForce& values) {
     values.add("store.memtable_size", budgets->store.memtable_bytes);
     values.add("store.cache_size", budgets->store.cache_bytes);
     values.add("store.ballast_size", budgets->store.ballast_bytes);
+    values.add("store.volume_size", budgets->disk_bytes);
 }
 
 }  // namespace

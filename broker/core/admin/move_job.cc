@@ -19,6 +19,9 @@ constexpr const char* kGone = "some are not in the queue any more";
 constexpr const char* kNoReply = "the node of a target does not reply";
 /// Copies for a silent leader go to its successor only when the link to it has timed out.
 constexpr Milliseconds kFailoverTimeout = 3 * kLeaderTimeout;
+/// The store frees the space of the originals within this time, so that the move can go on.
+constexpr Milliseconds kSpaceWait{8000};
+constexpr Milliseconds kSpaceCheckInterval{100};
 constexpr std::uint64_t kMovingBytesMax = 2 * 1024 * 1024;
 
 Milliseconds overdue_at(const MoveProgress& progress) {
@@ -43,8 +46,7 @@ MoveJob::MoveJob(
       refusing_(refusing),
       request_(std::move(request)),
       end_(queue.order.next_seq()),
-      scan_(paging, 0),
-      space_(core, letters.mover()) {
+      scan_(paging, 0) {
     std::vector<Seq>& positions = request_.positions;
     std::sort(positions.begin(), positions.end());
     positions.erase(std::unique(positions.begin(), positions.end()), positions.end());
@@ -56,8 +58,6 @@ bool MoveJob::step(Queue& queue) {
         const QueueEntry* const target = core_.topology.find_entry(*progress_->rejecting.begin());
         leave(target ? fmt::format("queue '{}' is full", target->name) : "a target was deleted");
     }
-    if (are_copies_consumed()) space_.begin_round();
-    space_.update(queue, count_rest(queue));
     if (const char* const obstacle = has_examined_all_ ? nullptr : find_obstacle()) {
         failure_ = obstacle;
         left_ = count_rest(queue);
@@ -114,24 +114,28 @@ const char* MoveJob::find_obstacle() const {
     if (is_stalled()) return kNoReply;
     // The next leader would have the originals of the messages that move now.
     if (core_.stopping) return "the queue's node is stopping";
-    return space_.has_run_out() ? "a node is low on disk" : nullptr;
+    const bool has_run_out = lacks_space_since_ && *lacks_space_since_ + kSpaceWait < next_try_;
+    return has_run_out ? "a node is low on disk" : nullptr;
 }
 
-bool MoveJob::are_copies_consumed() const {
-    return progress_->bytes_in_transit == 0 && space_.is_relieved();
+bool MoveJob::has_space(const QueueEntry& target, const Message& copy) {
+    if (core_.disk.fits(target, copy)) return lacks_space_since_.reset(), true;
+    lacks_space_since_ = lacks_space_since_.value_or(core_.now.monotonic);
+    next_try_ = core_.now.monotonic + kSpaceCheckInterval;
+    return false;
 }
 
 bool MoveJob::is_waiting() const {
     if (is_stalled()) return false;
     if (has_examined_all_) return progress_->bytes_in_transit > 0 || others_awaited_until();
-    if (space_.awaited_until() && !are_copies_consumed()) return true;
+    if (core_.now.monotonic < next_try_) return true;
     // Throttled publishers resume at the same backlog, so neither side starves the other.
     return progress_->bytes_in_transit >= kMovingBytesMax || paging_.holds_up() ||
            core_.commits.unsynced_bytes() > core_.options.unsynced_bytes_max / 2;
 }
 
 std::optional<Milliseconds> MoveJob::deadline() const {
-    if (const std::optional<Milliseconds> until = space_.awaited_until()) return until;
+    if (core_.now.monotonic < next_try_) return next_try_;
     return progress_->bytes_in_transit > 0 ? overdue_at(*progress_) : others_awaited_until();
 }
 
@@ -141,8 +145,7 @@ bool MoveJob::is_stalled() const {
 
 /// A target's check for space may run the source, which may then begin a read of its own.
 bool MoveJob::must_pause(const Queue& queue) const {
-    return work_.is_over() || is_waiting() || space_.is_lacking(queue, count_rest(queue)) ||
-           find_obstacle() || queue.reading || queue.loading;
+    return work_.is_over() || is_waiting() || find_obstacle() || queue.reading || queue.loading;
 }
 
 std::uint64_t MoveJob::count_rest(const Queue& queue) const {
@@ -192,8 +195,8 @@ bool MoveJob::step_by_position(Queue& queue) {
         const auto found = std::ranges::find(peek->entries, wanted, &QueuedMessage::seq);
         if (found == peek->entries.end() || !queue.is_cold(wanted))
             leave(kGone);
-        else
-            (void)move(queue, *found);
+        else if (!move(queue, *found))
+            --next_position_;
     }
     for (; next_position_ < request_.positions.size(); ++next_position_) {
         if (must_pause(queue)) return false;
@@ -241,6 +244,7 @@ bool MoveJob::move(Queue& queue, const QueuedMessage& entry) {
         copy.mutable_get()->set_provenance(Provenance::moved);
     }
     if (!to.refusal.empty()) return leave(std::move(to.refusal)), true;
+    if (to.queue && !has_space(*to.queue, *copy)) return false;
     if (!find_resident(queue, entry.seq) && !queue.is_cold(entry.seq))
         return !load_chosen(queue, entry.seq);
     Recount recount;
@@ -253,7 +257,6 @@ bool MoveJob::move(Queue& queue, const QueuedMessage& entry) {
     if (!to.queue) return core_.settle(queue, taken.seq, message), true;
     core_.output.grown_bytes += copy->charge();
     progress_->has_replicated_target |= to.queue->replicated;
-    space_.count_copy(*to.queue, *copy);
     letters_.send(queue, taken, copy, *to.queue, progress_);
     return true;
 }

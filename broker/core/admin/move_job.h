@@ -3,7 +3,6 @@
 // the targets' nodes, so that a queue of any length moves within the memory limit.
 #pragma once
 
-#include "broker/core/admin/move_space.h"
 #include "broker/core/admin/queue_jobs.h"
 #include "broker/core/admin/queue_scan.h"
 #include "broker/core/context/turn_work.h"
@@ -38,8 +37,8 @@ private:
     bool must_pause(const Queue& queue) const;
     /// Returns true if the messages in transit have had no answer for too long.
     bool is_stalled() const;
-    /// Returns true if the job waits for space that its targets' consumers have freed.
-    bool are_copies_consumed() const;
+    /// Returns false, and pauses the job, if the DiskCredit has no space for the copy.
+    bool has_space(const QueueEntry& target, const Message& copy);
     /// Returns why the job must end early, or null.
     const char* find_obstacle() const;
     /// Returns how many of the selected messages have not been moved.
@@ -49,7 +48,7 @@ private:
     /// Loads those messages of a page that are to be moved. Returns false if no page that has not
     /// been searched can contain `seq`.
     bool load_chosen(Queue& queue, storage::Seq seq);
-    /// Returns false if the message is in a page, which is being loaded for another attempt.
+    /// Returns false if the message needs another attempt, for lack of space or because it is in a page.
     bool move(Queue& queue, const QueuedMessage& entry);
     Target target_of(const Queue& queue, const Message& message);
     void leave(std::string reason);
@@ -78,7 +77,9 @@ private:
     const std::shared_ptr<MoveProgress> progress_ = std::make_shared<MoveProgress>();
     /// These moves had messages of the queue in transit when this one had done its own work.
     MovesInTransit others_;
-    MoveSpace space_;
+    /// The next copy has found no space since this time.
+    std::optional<Milliseconds> lacks_space_since_;
+    Milliseconds next_try_{0};
     std::uint64_t moved_ = 0;
     std::uint64_t left_ = 0;
     /// The first reason for which a message was left in the queue.

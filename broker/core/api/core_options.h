@@ -26,20 +26,12 @@ struct AlarmState {
     bool spares_links = false;
     /// The disk alarm blocks only this node's publishers, because a repair has filled the disk.
     bool disk_is_local = false;
-    /// The volume is nearly full. A high disk_free_limit can raise the alarm long before that.
-    bool disk_is_critical = false;
-    /// The volume has room only for acks and purges. See CopyBudget.
-    bool disk_is_full = false;
-    /// A full volume can take this much more, if its store uses up the ballast.
-    std::uint64_t disk_usable_bytes = 0;
 
     bool any() const { return memory || disk; }
     /// Adds the shortages of another node.
     void add(AlarmState other) {
         memory |= other.memory;
         disk |= other.disk;
-        disk_is_critical |= other.disk_is_critical;
-        disk_is_full |= other.disk_is_full;
     }
 
     bool operator==(const AlarmState&) const = default;
@@ -109,7 +101,7 @@ struct CoreOptions {
     std::uint64_t unacked_bytes_max = 0;
     /// This limits definitions, clients and transactions together (see PinnedMemory); 0 = no limit.
     std::uint64_t pinned_bytes_max = 0;
-    /// This is the size of the data directory's volume (see OwnQueueShare), or 0.
+    /// This is the size of the data directory's volume, or 0.
     std::uint64_t disk_bytes = 0;
     /// A publish with a confirm that an alarm holds back is nacked after so long; 0 = never.
     Milliseconds blocked_nack_after{0};

@@ -205,7 +205,7 @@ storage::Lsn CommitBuilder::build(std::vector<StoreRequest>& out, const Topology
             storage::Draft record(record_.take_spread(std::exchange(lent_, nullptr)));
             if (!has_agreed && storage::LargeCommits::is_worth_noting(record.size(), said_.size()))
                 tell_messages(record, queues);
-            emit(std::move(record), out);
+            emit_messages(std::move(record), out);
         }
     }
     pending_.clear();
@@ -309,7 +309,7 @@ void CommitBuilder::emit_elsewhere(std::size_t size, std::vector<StoreRequest>& 
     parts->messages = std::move(pending_);
     parts->targets = std::move(targets_);
     write_dirty_queues(parts->dirty);
-    emit(
+    emit_messages(
         {size,
          [parts, size, lent = std::exchange(lent_, nullptr)] {
              parts->record.reserve(size);
@@ -455,7 +455,15 @@ void CommitBuilder::mark_agreed(cluster::NodeId shard, std::uint64_t index) {
     marks_.push_back(NoteApplied{0, shard, 0, index, {}});
 }
 
+void CommitBuilder::emit_messages(storage::Draft record, std::vector<StoreRequest>& out) {
+    for (const QueueLogEntry& entry : said_)
+        if (const auto* const messages = std::get_if<MessagesEntry>(&entry))
+            record.places += messages->run.count;
+    emit(std::move(record), out);
+}
+
 void CommitBuilder::emit(storage::Draft record, std::vector<StoreRequest>& out) {
+    built_disk_bytes_ += record.disk_bytes();
     last_ = Lsn(last_.value() + 1);
     out.push_back(AppendRequest{last_, std::move(record)});
 }

@@ -134,6 +134,9 @@ public:
     void on_durable(storage::Lsn lsn, const Topology& topology, std::vector<StoreRequest>& out);
     /// Collected or handed over, and not durable.
     std::uint64_t unsynced_bytes() const { return collected_bytes_ + in_flight_bytes_; }
+    /// Returns about how much disk space all commits since the start have needed, with the next one.
+    std::uint64_t disk_bytes() const { return built_disk_bytes_ + collected_bytes_; }
+    std::uint64_t built_disk_bytes() const { return built_disk_bytes_; }
 
     std::uint64_t metadata_version() const { return metadata_version_; }
     void set_metadata_version(std::uint64_t version) { metadata_version_ = version; }
@@ -197,6 +200,8 @@ private:
         storage::RecordWriter& record, const std::vector<Pending>& messages,
         std::span<const storage::Target> targets);
     void write_pieces(Pending& pending, std::vector<StoreRequest>& out);
+    /// Emits the commit that has the messages of said_.
+    void emit_messages(storage::Draft record, std::vector<StoreRequest>& out);
     void emit(storage::Draft record, std::vector<StoreRequest>& out);
 
     bool enabled_;
@@ -234,6 +239,7 @@ private:
     bool feeds_shards_ = false;
     std::uint64_t metadata_version_ = 0;
     std::uint64_t collected_bytes_ = 0;
+    std::uint64_t built_disk_bytes_ = 0;
 
     std::deque<InFlight> in_flight_;
     std::uint64_t in_flight_bytes_ = 0;

@@ -8,8 +8,8 @@
 #include "broker/core/api/turn.h"
 #include "broker/core/commit/commit_builder.h"
 #include "broker/core/commit/waiters.h"
-#include "broker/core/context/copy_budget.h"
 #include "broker/core/context/core_observer.h"
+#include "broker/core/context/disk_credit.h"
 #include "broker/core/context/event_log.h"
 #include "broker/core/context/freed_ids.h"
 #include "broker/core/context/message_clock.h"
@@ -131,7 +131,7 @@ struct CoreContext {
     AlarmState own_alarm;
     /// This combines the alarms of all nodes of the cluster.
     AlarmState alarm;
-    CopyBudget copies;
+    DiskCredit disk{commits, options.disk_bytes};
     OwnQueueShare own_queues{options.disk_bytes};
     /// It is null without the test kit.
     CoreObserver* observer = nullptr;

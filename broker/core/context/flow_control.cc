@@ -2,7 +2,6 @@
 
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
-#include "protocol/base/parse_number.h"
 
 #include <algorithm>
 
@@ -91,25 +90,18 @@ void FlowControl::on_alarm(AlarmState alarm) {
 
 void FlowControl::send_alarm(RemoteNode& peer) const {
     const AlarmState& own = core_.own_alarm;
-    tell(peer, PeerAlarm{own.memory, own.disk && !own.disk_is_local});
-    if (!own.disk_is_critical || own.disk_is_local) return;
-    Bytes usable = own.disk_is_full ? std::to_string(own.disk_usable_bytes) : "";
-    send_aside(peer, core_.pool, kDiskCritical, std::move(usable));
+    const std::uint64_t unreserved =
+        own.disk_is_local ? DiskCredit::kAmpleBytes : core_.disk.reported_bytes();
+    tell(peer, PeerAlarm{own.memory, own.disk && !own.disk_is_local, unreserved});
 }
 
 bool FlowControl::take_alarm(RemoteNode& peer, const PeerItem& item) {
-    const auto* const aside = std::get_if<PeerDirectReply>(&item);
-    if (const auto* const alarm = std::get_if<PeerAlarm>(&item)) {
-        peer.alarm = {alarm->memory, alarm->disk};
-    } else if (aside && aside->name == kDiskCritical) {
-        peer.alarm.disk_is_critical = true;
-        peer.alarm.disk_is_full = !aside->vhost.empty();
-        peer.alarm.disk_usable_bytes = parse_number<std::uint64_t>(aside->vhost).value_or(0);
-        core_.copies.limit_for_peer(peer.alarm);
-    } else {
-        return false;
-    }
+    const auto* const alarm = std::get_if<PeerAlarm>(&item);
+    if (!alarm) return false;
+    peer.alarm = {alarm->memory, alarm->disk};
+    core_.disk.set_peer(peer.id, alarm->unreserved_bytes);
     refresh();
+    release_if_any();
     return true;
 }
 

@@ -50,6 +50,8 @@ public:
     /// Stops reading the connection until the disk and the other nodes have caught up.
     void throttle(SessionState& session);
 
+    /// Returns true if a connection may be blocked or throttled.
+    bool holds_any() const { return any_; }
     /// Resumes the connections whose reason to wait has ended.
     void release_if_any() {
         if (any_) release();

@@ -38,9 +38,13 @@ void resume_dead_letter(
     CoreContext& core, Queue& queue, QueuedMessage entry, const MessageLease& mark) {
     const DeathReason reason = kReasons.at(mark.until_ms - 1);
     queue.held->forget(entry.seq);
+    PendingDeadLetter death{std::move(entry), reason};
+    // A mark does not say what its letter waits for, but a purge must find those that lack space.
+    if (!core.disk.fits(death.entry.message->charge()))
+        death.rejected_by = PendingDeadLetters::kDisk;
     // The first pause counts as over, so the attempt is due at once.
     pending_dead_letters_of(core, queue)
-        .hold({std::move(entry), reason}, core.elapsed() - PendingDeadLetters::kPauseMin);
+        .hold(std::move(death), core.elapsed() - PendingDeadLetters::kPauseMin);
 }
 
 PendingDeadLetters& pending_dead_letters_of(CoreContext& core, Queue& queue) {

@@ -81,7 +81,16 @@ void DeadLetters::discard(Queue& queue, QueuedMessage entry, DeathReason reason)
     const QueueSettings& settings = queue.entry.settings;
     if (!settings.dead_letter_exchange) return finish(queue, {std::move(entry), reason}, true);
     Copy copy = dead_letter(queue, *entry.message, reason);
-    send_or_hold(queue, {std::move(entry), reason, settings.keeps_deaths()}, std::move(copy));
+    PendingDeadLetter death{std::move(entry), reason, settings.keeps_deaths()};
+    if (has_space(copy) && queue.awaiting_disk() == 0)
+        return send_or_hold(queue, std::move(death), std::move(copy));
+    death.rejected_by = PendingDeadLetters::kDisk;
+    hold(queue, std::move(death));
+}
+
+std::uint64_t DeadLetters::purge(Queue& queue) {
+    if (queue.awaiting_disk() == 0) return 0;
+    return pending_dead_letters_of(core_, queue).purge(PendingDeadLetters::kDisk, core_.elapsed());
 }
 
 void DeadLetters::leave_out_targets(
@@ -113,7 +122,6 @@ void DeadLetters::send_or_hold(Queue& queue, PendingDeadLetter death, Copy copy)
     const bool is_dropped = route.empty() && death.arrived.empty();
     if (copy.message) {
         if (core_.observer) core_.observer->on_forwarded(queue.entry, *copy.message, route);
-        core_.copies.charge(route, *copy.message);
         const Enqueued enqueued = put(route, copy.message, &queue);
         misses = misses || !enqueued.rejected_by.empty();
         if (!enqueued.rejected_by.empty()) death.rejected_by = enqueued.rejected_by.front()->uid;
@@ -191,6 +199,12 @@ void DeadLetters::try_again(Queue& queue) {
             queue.pending_dead_letters->take_due(core_.elapsed());
         if (!death) return;
         core_.work.add_discard();
+        if (death->is_purged) {
+            core_.settle(queue, death->entry.seq, *death->entry.message);
+            continue;
+        }
+        if (death->awaited == PendingDeadLetters::kDisk)
+            death->needs_target = queue.entry.settings.keeps_deaths();
         // If a policy has removed the dead-letter exchange, the message returns to its queue.
         if (!queue.delayed && !queue.entry.settings.dead_letter_exchange) {
             give_up(queue, std::move(*death));
@@ -199,9 +213,11 @@ void DeadLetters::try_again(Queue& queue) {
         const Message& message = *death->entry.message;
         Copy copy = queue.delayed ? due_message(queue, message)
                                   : dead_letter(queue, message, death->reason);
-        if (awaits_deletion(copy.route) || lacks_disk(copy.route, message, false) ||
+        const bool lacks_space = !has_space(copy);
+        if (lacks_space || awaits_deletion(copy.route) ||
             core_.commits.unsynced_bytes() > 2 * core_.options.unsynced_bytes_max) {
-            death->rejected_by = death->awaited;
+            const bool is_in_line = death->awaited != storage::QueueUid() || !lacks_space;
+            death->rejected_by = is_in_line ? death->awaited : PendingDeadLetters::kDisk;
             // No event announces the end of these conditions.
             death->pause = std::min(death->pause, PendingDeadLetters::kRemotePauseMax / 2);
             hold(queue, std::move(*death));
@@ -317,36 +333,38 @@ void DeadLetters::add_rejected(const Enqueued& enqueued) {
         const Copy copy = dead_letter(*queue, message, DeathReason::maxlen);
         if (!copy.message) continue;
         if (core_.observer) core_.observer->on_forwarded(queue->entry, *copy.message, copy.route);
-        core_.copies.charge(copy.route, *copy.message);
         offer(copy.route, copy.message, queue);
     }
 }
 
 bool DeadLetters::release_delayed(Queue& queue, const QueuedMessage& entry) {
     Copy copy = due_message(queue, *entry.message);
-    if (awaits_deletion(copy.route) || lacks_disk(copy.route, *copy.message, true)) return false;
+    if (awaits_deletion(copy.route) || !has_space(copy)) return false;
     send_or_hold(queue, {entry}, std::move(copy));
     return true;
 }
 
-bool DeadLetters::lacks_disk(const Route& route, const Message& message, bool is_urgent) {
+bool DeadLetters::pass_on_delayed(Queue& queue, const QueuedMessage& entry) {
+    QueueEntry& target = *queue.delayed->exchange().delay_queue();
+    if (!core_.disk.fits(target, *entry.message)) return false;
+    send(queue, entry, with_elapsed_delay(core_.pool, *entry.message, core_.wall_ms()), target);
+    return true;
+}
+
+bool DeadLetters::has_space(const Copy& copy) {
     constexpr Milliseconds kDiskWarningInterval{60'000};
-    if (!core_.copies.is_used_up()) return false;
-    Route stored = route;
-    std::erase_if(stored.elsewhere, [this](const QueueEntry* one) {
-        return !one->replicated && (one->here || !mover_.alarm_at(*one).disk_is_critical);
-    });
-    const QueueEntry* const target = core_.copies.holds_back(stored, message, is_urgent);
+    const QueueEntry* const target =
+        copy.message ? core_.disk.find_lacking(copy.route, *copy.message) : nullptr;
     if (target && next_disk_warning_ <= core_.now.monotonic) {
         next_disk_warning_ = core_.now.monotonic + kDiskWarningInterval;
         core_.log.log(
             LogLevel::warning,
-            "dead letters or delayed messages for queue '{}' in vhost '{}' wait for disk space, "
-            "and so do the messages behind them. Consume that queue, or free space",
+            "dead letters or delayed messages for queue '{}' in vhost '{}' wait for disk space. "
+            "Consume or purge a queue, or free space",
             target->name,
             target->vhost->name());
     }
-    return target != nullptr;
+    return target == nullptr;
 }
 
 }  // namespace lvt::broker

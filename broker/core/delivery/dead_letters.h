@@ -19,15 +19,8 @@ public:
     virtual bool has_room_in_transit(const Queue& from) const = 0;
     /// Returns true if the queue is not replicated, and its node cannot be reached.
     virtual bool is_down(const QueueEntry& target) const = 0;
-    /// Returns the alarm of the node whose disk space limits the queue. Of its replicas, that is
-    /// the leader, or the fullest one that a majority needs.
-    virtual AlarmState alarm_at(const QueueEntry& target) const = 0;
     /// Returns the operators' moves that have messages of the queue in transit.
     virtual MovesInTransit find_moves(const Queue& from) const = 0;
-    /// Returns how many messages the queue has. Unless it is the leader, this node knows that only
-    /// from an answer to ask_for_backlog() that is newer than the last copy's arrival.
-    virtual std::optional<std::uint64_t> count_backlog(const QueueEntry& target) const = 0;
-    virtual void ask_for_backlog(const QueueEntry& target) const = 0;
 
 protected:
     ~MessageMover() = default;
@@ -56,8 +49,10 @@ public:
     void add_rejected(const Enqueued& enqueued);
     /// Routes a delayed message that has become due. Returns false if it must stay in place.
     bool release_delayed(Queue& queue, const QueuedMessage& entry);
-    /// Returns true, and warns, if the CopyBudget holds such a copy back.
-    bool lacks_disk(const Route& route, const Message& message, bool is_urgent);
+    /// Works alike for a message that goes to its exchange's replicated queue, due or not.
+    bool pass_on_delayed(Queue& queue, const QueuedMessage& entry);
+    /// Drops the queue's dead letters that wait for disk space, and returns their number.
+    std::uint64_t purge(Queue& queue);
 
     /// Moves a message: puts `copy` into `to` and settles the original, which has been taken out of
     /// `from`. Another node may reject the copy.
@@ -89,6 +84,8 @@ private:
         bool operator==(const FullTarget&) const = default;
     };
 
+    /// Returns false, and warns, if the DiskCredit has no space for the copy.
+    bool has_space(const Copy& copy);
     FullTarget describe(Queue& target) const;
     void check_full_targets();
     Copy dead_letter(const Queue& queue, const Message& message, DeathReason reason);

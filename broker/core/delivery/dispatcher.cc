@@ -82,13 +82,13 @@ void Dispatcher::drop_expired_for_get(Queue& queue) {
 [[gnu::noinline]] bool Dispatcher::withholds_first(Queue& queue) {
     // A message that has returned to its place takes no more memory if it is retried again.
     return (has_too_many_retries(queue) && !queue.order.has_returned_first()) ||
-           queue_limits_.is_blocked_by_expired(queue);
+           queue_limits_.is_blocked_by_dead_letters(queue);
 }
 
 bool Dispatcher::withholds_from_get(Queue& queue) {
     constexpr std::uint64_t kHarmlessBytes = std::uint64_t{1} << 20;
     const bool feeds_alarm = core_.alarm.memory && queue.unacked_body_bytes > kHarmlessBytes;
-    return feeds_alarm ? withholds_first(queue) : queue_limits_.is_blocked_by_expired(queue);
+    return feeds_alarm ? withholds_first(queue) : queue_limits_.is_blocked_by_dead_letters(queue);
 }
 
 bool Dispatcher::may_deliver(const Queue& queue) const {
@@ -252,15 +252,13 @@ bool Dispatcher::release_due(Queue& queue, std::uint64_t now) {
             delayed.stalled = false;
             return true;
         }
-        if (now != kEndOfTime) {
-            if (dead_letters_.release_delayed(queue, *entry)) continue;
-            delayed.add(*entry, now);
-            delayed.stalled = true;
-            queue_limits_.retry_soon(queue);
-            return false;
-        }
-        const MessagePtr copy = with_elapsed_delay(core_.pool, *entry->message, core_.wall_ms());
-        dead_letters_.send(queue, *entry, copy, *delayed.exchange().delay_queue());
+        if (now == kEndOfTime ? dead_letters_.pass_on_delayed(queue, *entry)
+                              : dead_letters_.release_delayed(queue, *entry))
+            continue;
+        delayed.add(*entry, now);
+        delayed.stalled = true;
+        queue_limits_.retry_soon(queue);
+        return false;
     }
     return false;
 }
@@ -292,7 +290,8 @@ std::uint64_t Dispatcher::purge(Queue& queue) {
     paging_.drop_pages(queue);
     queue.loading.reset();
     queue.has_damaged_page = false;
-    const std::uint64_t prepared = purge_prepared(core_, consumers_, queue);
+    const std::uint64_t prepared =
+        purge_prepared(core_, consumers_, queue) + dead_letters_.purge(queue);
     // The queue's next run resumes the channels that waited for a dropped page.
     if (!queue.waiting_gets.empty()) note_behind(queue, true);
     if (queue.duplicates) forget_ids(core_, queue);

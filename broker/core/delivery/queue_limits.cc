@@ -26,6 +26,8 @@ constexpr Milliseconds kClaimTimeout{30'000};
 constexpr Milliseconds kTransitCheckInterval{250};
 /// It checks this often if it waits only for the journal.
 constexpr Milliseconds kJournalCheckInterval{10};
+/// At most this many dead letters of a queue wait for disk space, because their marks take memory.
+constexpr std::size_t kAwaitingDiskMax = 50'000;
 
 bool is_journal_behind(const CoreContext& core) {
     return core.commits.unsynced_bytes() > core.options.unsynced_bytes_max;
@@ -89,8 +91,11 @@ std::optional<std::uint64_t> next_expiry(const Queue& queue) {
 /// disk. They leave it all the same if they stand between a client and its next message.
 bool keeps_too_many(const Queue& queue, bool is_for_get = false) {
     constexpr std::uint64_t kWaitingBytesMax = std::uint64_t{64} << 20;
-    return queue.pending_dead_letters && !is_for_get && queue.consumers.empty() &&
-           queue.pending_dead_letters->bytes() >= kWaitingBytesMax;
+    if (!queue.pending_dead_letters) return false;
+    const bool is_wanted = is_for_get || queue.consumers.waits();
+    return queue.awaiting_disk() >= (is_wanted ? kAwaitingDiskMax : 1) ||
+           (!is_for_get && queue.consumers.empty() &&
+            queue.pending_dead_letters->bytes() >= kWaitingBytesMax);
 }
 
 /// Up to version 0.5.0, a shovel stored an expiry in its queue that no user had asked for.
@@ -161,21 +166,12 @@ bool QueueLimits::wait_for_journal(Queue& queue) {
     return true;
 }
 
-bool QueueLimits::wait_for_disk(Queue& queue, const Message& message, bool is_urgent) {
-    if (!core_.copies.is_used_up() || !queue.entry.settings.dead_letter_exchange ||
-        !dead_letters_.lacks_disk(likely_targets(core_.pool, queue, message), message, is_urgent))
-        return false;
-    retry_soon(queue);
-    return true;
-}
-
-bool QueueLimits::is_blocked_by_expired(Queue& queue) {
-    const bool outruns = outruns_journal(core_, queue);
-    if (!(outruns || core_.copies.is_used_up()) || !queue.order.has_first()) return false;
+bool QueueLimits::is_blocked_by_dead_letters(Queue& queue) {
+    if (queue.awaiting_disk() >= kAwaitingDiskMax) return true;
+    if (!outruns_journal(core_, queue) || !queue.order.has_first()) return false;
     const Message& first = *queue.order.first().message;
     const auto end = expiry_of(first, queue);
-    return end && *end < static_cast<std::uint64_t>(queue.fresh_since.count()) &&
-           (outruns || wait_for_disk(queue, first, false));
+    return end && *end < static_cast<std::uint64_t>(queue.fresh_since.count());
 }
 
 bool QueueLimits::owes_dead_letters(const Queue& queue) const {
@@ -309,8 +305,7 @@ void QueueLimits::drop_expired(
     if (awaits_claims(queue, core_.now.monotonic)) return;
     const auto expired = [&](const QueuedMessage& entry) {
         const auto end = expiry_of(*entry.message, queue);
-        return end && *end + (entry.delivered ? 0 : grace_ms) <= now_ms &&
-               !wait_for_disk(queue, *entry.message, is_for_get || queue.consumers.has_taker());
+        return end && *end + (entry.delivered ? 0 : grace_ms) <= now_ms;
     };
     while (!core_.work.is_over() && !keeps_too_many(queue, is_for_get) &&
            (is_for_get || !awaits_transit(queue))) {
@@ -329,8 +324,7 @@ bool QueueLimits::end_turn(Queue& queue) {
     drop_expired(queue, core_.wall_ms());
     if (!queue.refuses_when_full && !awaits_held(queue) && over_length(queue)) {
         while (over_length(queue) && !core_.work.is_over() && queue.order.has_first() &&
-               !wait_for_journal(queue) &&
-               !wait_for_disk(queue, *queue.order.first().message, false)) {
+               !wait_for_journal(queue) && queue.awaiting_disk() == 0) {
             dead_letters_.discard(queue, queue.order.take_next(), DeathReason::maxlen);
         }
         // The messages that have moved to the front may have expired.
@@ -347,9 +341,7 @@ bool QueueLimits::end_turn(Queue& queue) {
         const Milliseconds wait(static_cast<std::int64_t>(*next - core_.wall_ms()));
         const Milliseconds check =
             is_journal_behind(core_) ? kJournalCheckInterval : kTransitCheckInterval;
-        const bool is_held =
-            awaits_transit(queue) || (core_.copies.is_used_up() && wait <= Milliseconds(0));
-        arm(queue, core_.now.monotonic + (is_held ? std::max(check, wait) : wait));
+        arm(queue, core_.now.monotonic + (awaits_transit(queue) ? std::max(check, wait) : wait));
     }
     if (queue.leaves_head_on_disk && !over_length(queue)) return true;
     if (!queue.order.has_first())

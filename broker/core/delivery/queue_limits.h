@@ -58,8 +58,9 @@ public:
     void retry_soon(Queue& queue);
     /// Returns true, and arms the timer, if the queue's copies would pile up in memory.
     bool wait_for_journal(Queue& queue);
-    /// Returns true if the first message has expired, and waits for disk space. No client may get it.
-    bool is_blocked_by_expired(Queue& queue);
+    /// Returns true if no client may get the first message, because it has expired and waits for
+    /// the journal, or because too many dead letters wait for disk space.
+    bool is_blocked_by_dead_letters(Queue& queue);
     /// Returns false if the message would make the queue exceed a length limit.
     bool has_room_for(const Queue& queue, const Message& message) const;
     /// Returns true if a drop-head queue has room for the message only until others come back that
@@ -93,8 +94,6 @@ public:
 private:
     /// Returns true if expired messages must stay in the queue until their copies have room.
     bool awaits_transit(const Queue& queue) const;
-    /// Returns true, and arms the timer, if the message's dead letter must wait for the CopyBudget.
-    bool wait_for_disk(Queue& queue, const Message& message, bool is_urgent);
     /// Returns true if deleting the queue could lose messages that belong in another queue by now.
     bool owes_dead_letters(const Queue& queue) const;
     void expire_deduplication(Queue& queue);

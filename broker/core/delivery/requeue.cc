@@ -84,6 +84,7 @@ bool Requeue::delay_retry(Queue& queue, QueuedMessage& entry, ReturnedBy by) {
 void Requeue::requeue(Queue& queue, std::vector<QueuedMessage> entries, ReturnedBy by) {
     std::vector<QueuedMessage> in_place;
     std::vector<QueuedMessage> to_tail;
+    std::uint64_t tail_bytes = 0;
     const auto& limit = queue.entry.settings.delivery_limit;
     const bool is_quorum = queue.entry.settings.type == QueueType::quorum;
     const bool counts = queue.entry.settings.counts_attempts;
@@ -101,7 +102,10 @@ void Requeue::requeue(Queue& queue, std::vector<QueuedMessage> entries, Returned
         if (delay_retry(queue, entry, by)) continue;
         const bool poison = (returns_max && entry.return_count >= returns_max) ||
                             (to_the_tail && entry.acquired_count() > 0);
-        (poison ? to_tail : in_place).push_back(std::move(entry));
+        // A message at the tail is a new copy, so one without space keeps its place.
+        const bool moves = poison && core_.disk.fits(queue.entry, *entry.message, tail_bytes);
+        if (moves) tail_bytes += entry.message->charge();
+        (moves ? to_tail : in_place).push_back(std::move(entry));
     }
     const bool on_disk = core_.commits.keeps(queue);
     for (const QueuedMessage& entry : in_place) {

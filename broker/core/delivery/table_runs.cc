@@ -294,23 +294,15 @@ bool write_fits(const CoreContext& core, const Queue& queue, const Message& mess
         return true;
     const std::uint64_t bytes = fixed_key_bytes(core) + growth;
     const ByteView key = message.routing_key();
-    // Retained messages and wills leave an eighth of the keys' budget to sessions, which cannot
-    // work without it.
+    // Retained messages and wills leave an eighth of the keys' budget, and the last of the disk, to
+    // sessions, which cannot consume without them.
     if (!is_session_table(queue) || is_will(queue, key))
-        return core.pinned.led_keys_fit(bytes + bytes / 7);
+        return core.pinned.led_keys_fit(bytes + bytes / 7) && core.disk.fits(queue.entry, message);
     // The lasting entries can exceed the budget, and must not leave the open packets without room.
     const ByteView name = key.substr(key.find('.') + 1);
     if (name.starts_with(kIncomingKeyPrefix) || name.starts_with(kOutgoingKeyPrefix))
         return core.pinned.led_keys_fit(bytes - std::min(bytes, core.pinned.key_bytes_max() / 4));
     return core.pinned.led_keys_fit(bytes) || lets_session_go_on(*queue.table, message, name);
-}
-
-/// The last space of a volume is for acknowledgements and purges, so a client with a new will is
-/// refused.
-bool is_will_without_space(const CoreContext& core, const Queue& queue, const Message& message) {
-    return core.alarm.disk_is_critical && is_will(queue, message.routing_key()) &&
-           !message.body().empty() && !queue.table->find(message.routing_key()) &&
-           amqp::Properties(message.properties()).type() != ByteView(kEndedWillType);
 }
 
 }  // namespace
@@ -331,8 +323,7 @@ void run_table(CoreContext& core, Paging& paging, Queue& queue, bool may_deliver
 }
 
 bool table_refuses(CoreContext& core, Queue& queue, const Message& message) {
-    if (message.exchange() != ByteView(queue.entry.name) || is_overtaken(queue, message) ||
-        is_will_without_space(core, queue, message))
+    if (message.exchange() != ByteView(queue.entry.name) || is_overtaken(queue, message))
         return true;
     KeyTable& table = *queue.table;
     if (write_fits(core, queue, message)) return false;
@@ -350,7 +341,7 @@ bool table_refuses(CoreContext& core, Queue& queue, const Message& message) {
         "'{}' in vhost '{}' rejects new entries: {}",
         queue.entry.name,
         queue.entry.vhost->name(),
-        core.pinned.describe());
+        core.disk.fits(queue.entry, message) ? core.pinned.describe() : "a node is low on disk");
     return true;
 }
 

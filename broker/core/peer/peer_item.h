@@ -69,6 +69,8 @@ struct PeerRefused {
 struct PeerAlarm {
     bool memory = false;
     bool disk = false;
+    /// See DiskCredit::reported_bytes().
+    std::uint64_t unreserved_bytes = UINT64_MAX;
 };
 
 /// A direct reply for a client of the other node; or what the node's clients have of what limits count (limit_counts.h).
@@ -220,11 +222,6 @@ struct PeerPassedOver {
 /// In a PeerDirectReply of this name, a node says how far it has applied the metadata group's log:
 /// in its first batch, and to a node that has proposed a change.
 inline constexpr ByteView kApplied = "applied";
-/// This follows the PeerAlarm of a node whose volume is nearly full.
-inline constexpr ByteView kDiskCritical = "disk-critical";
-/// A move that waits for space asks how many messages its target has.
-inline constexpr ByteView kAsksBacklog = "asks-backlog";
-inline constexpr ByteView kBacklog = "backlog";
 
 /// Type on the wire = index + 1. Sessions are those of the node that has the client. Shadows hear
 /// of the effects named here only.

@@ -38,6 +38,21 @@ bool PendingDeadLetters::awaits(storage::QueueUid target) const {
     return found != lines_.end() && std::get<0>(found->first) == target;
 }
 
+std::size_t PendingDeadLetters::count_for(storage::QueueUid target) const {
+    std::size_t count = 0;
+    for (const auto& [key, line] : lines_)
+        if (std::get<0>(key) == target) count += line.count - line.purged;
+    return count;
+}
+
+std::size_t PendingDeadLetters::purge(storage::QueueUid target, Milliseconds now) {
+    const std::size_t count = count_for(target);
+    for (auto& [key, line] : lines_)
+        if (std::get<0>(key) == target) line.left = line.purged = line.count;
+    wake(target, now);
+    return count;
+}
+
 std::optional<Milliseconds> PendingDeadLetters::next_try() const {
     std::optional<Milliseconds> next;
     for (const auto& [key, line] : lines_)
@@ -87,6 +102,7 @@ QueuedMessage PendingDeadLetters::take_first(Line& line) {
     if (is_at_back) line.back_bytes -= entry.message->charge();
     discharge(entry);
     --line.count;
+    if (line.purged > 0) --line.purged;
     --count_;
     bytes_ -= entry.message->charge();
     body_bytes_ -= entry.message->body().size();
@@ -106,7 +122,9 @@ std::optional<PendingDeadLetter> PendingDeadLetters::take_due(Milliseconds now) 
         line.window = std::min(2 * line.window, kRetryWindowMax);
         line.returned = 0;
     }
+    const bool is_purged = line.purged > 0;
     PendingDeadLetter out{take_first(line), reason, true, arrived, true, target, line.pause};
+    out.is_purged = is_purged;
     // The next message has a turn only if the target accepts this one, which ends the backoff.
     if (has_target) line.pause = {};
     if (line.count == 0) {

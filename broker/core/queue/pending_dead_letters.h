@@ -38,10 +38,15 @@ struct PendingDeadLetter {
     storage::QueueUid rejected_by = {};
     /// That queue belongs to another node or log, so its answers come late.
     bool is_rejected_elsewhere = false;
+    /// A purge has given the message up.
+    bool is_purged = false;
 };
 
 class PendingDeadLetters {
 public:
+    /// The messages that wait for disk space await this instead of a queue.
+    static constexpr storage::QueueUid kDisk{UINT64_MAX};
+
     // Each pause is twice as long as the previous one.
 
     /// These bound the pauses of messages without a target. The longest is RabbitMQ's
@@ -65,12 +70,16 @@ public:
     std::uint64_t body_bytes() const { return body_bytes_; }
     /// Returns true if messages wait for room in this queue.
     bool awaits(storage::QueueUid target) const;
+    /// Returns how many messages wait for this target, and are not purged.
+    std::size_t count_for(storage::QueueUid target) const;
     /// Returns the time of the next retry that needs no page.
     std::optional<Milliseconds> next_try() const;
 
     void hold(PendingDeadLetter death, Milliseconds now);
     /// Ends the pause of the messages that wait for this queue.
     void wake(storage::QueueUid target, Milliseconds now);
+    /// Makes these messages due as purged ones, and returns their number.
+    std::size_t purge(storage::QueueUid target, Milliseconds now);
     std::optional<PendingDeadLetter> take_due(Milliseconds now);
     /// Takes out a message that needs no page, whether or not it is due.
     std::optional<QueuedMessage> take_any();
@@ -119,6 +128,8 @@ private:
         std::size_t window = 0;
         /// This many messages of the latest round are back at the front.
         std::size_t returned = 0;
+        /// This many of the first messages are purged.
+        std::size_t purged = 0;
     };
 
     QueuedMessage take_first(Line& line);

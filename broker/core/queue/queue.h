@@ -137,6 +137,11 @@ struct Queue {
     std::uint64_t waiting() const {
         return pending_dead_letters ? pending_dead_letters->size() : 0;
     }
+    /// Returns how many of these wait for disk space.
+    std::size_t awaiting_disk() const {
+        return pending_dead_letters ? pending_dead_letters->count_for(PendingDeadLetters::kDisk)
+                                    : 0;
+    }
     /// Adds a new consumer to `leasing`.
     void add_leasing(Consumer& consumer);
     void count_unacked(const Message& message) {

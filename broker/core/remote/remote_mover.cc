@@ -6,26 +6,11 @@
 #include "broker/core/remote/forwarded_publishes.h"
 #include "broker/core/remote/outbox.h"
 #include "protocol/base/assert.h"
-#include "protocol/base/parse_number.h"
-
-#include <fmt/format.h>
 
 #include <algorithm>
 #include <iterator>
-#include <tuple>
 
 namespace lvt::broker {
-
-namespace {
-
-std::optional<std::uint64_t> count_own_backlog(const QueueEntry& queue) {
-    if (!queue.here && !queue.record()) return std::nullopt;
-    const std::uint64_t stored = queue.record() ? queue.record()->count() : 0;
-    const std::uint64_t served = queue.here ? queue.here->order.ready() + queue.here->unacked : 0;
-    return std::max(stored, served);
-}
-
-}  // namespace
 
 void RemoteMover::move(RemoteMoves moves) {
     if (moves.empty()) return;
@@ -57,59 +42,6 @@ bool RemoteMover::has_room_in_transit(const Queue& from) const {
 
 bool RemoteMover::is_down(const QueueEntry& target) const {
     return !target.here && !target.replicated && !peers_.reachable_home(target);
-}
-
-AlarmState RemoteMover::alarm_at(const QueueEntry& target) const {
-    if (!target.replicated) return alarm_of(target.here ? core_.node.id : target.home);
-    if (!target.shard || !core_.alarm.disk_is_critical) return core_.alarm;
-    std::vector<AlarmState> alarms;
-    for (const ShardPlace::Member& member : target.shard->members) {
-        const bool is_up = member.id == core_.node.id || peers_.reachable(member.id);
-        if (is_up && member.votes && target.shard->has(member.id))
-            alarms.push_back(alarm_of(member.id));
-    }
-    if (alarms.empty()) return {};
-    const auto space = [](const AlarmState& alarm) {
-        return std::tuple(!alarm.disk_is_critical, !alarm.disk_is_full, alarm.disk_usable_bytes);
-    };
-    std::ranges::sort(alarms, std::greater{}, space);
-    const AlarmState majority = alarms[std::min(target.shard->voters() / 2, alarms.size() - 1)];
-    return std::ranges::min(majority, alarm_of(target.shard->server), {}, space);
-}
-
-AlarmState RemoteMover::alarm_of(cluster::NodeId node) const {
-    if (node == core_.node.id) return core_.own_alarm;
-    const RemoteNode* const peer = peers_.reachable(node);
-    return peer ? peer->alarm : AlarmState{};
-}
-
-std::optional<std::uint64_t> RemoteMover::count_backlog(const QueueEntry& target) const {
-    // A follower's count lags, so it serves only if the leader cannot be asked.
-    if (target.here || !peers_.reachable(target.server)) return count_own_backlog(target);
-    const auto found = backlogs_.find(target.uid);
-    return found == backlogs_.end() ? std::nullopt : std::optional(found->second);
-}
-
-void RemoteMover::ask_for_backlog(const QueueEntry& target) const {
-    RemoteNode* const peer = target.here ? nullptr : peers_.reachable_home(target);
-    if (peer) send_aside(*peer, core_.pool, kAsksBacklog, std::to_string(target.uid.value()));
-}
-
-bool RemoteMover::take_backlog_item(RemoteNode& peer, const PeerItem& item) {
-    const auto* const aside = std::get_if<PeerDirectReply>(&item);
-    if (!aside || (aside->name != kAsksBacklog && aside->name != kBacklog)) return false;
-    const ByteView text = aside->vhost;
-    const std::size_t space = text.find(' ');
-    const storage::QueueUid uid(parse_number<std::uint64_t>(text.substr(0, space)).value_or(0));
-    const QueueEntry* const queue = core_.topology.find_entry(uid);
-    if (!queue) return true;
-    if (aside->name == kBacklog) {
-        if (const auto count = parse_number<std::uint64_t>(text.substr(space + 1)))
-            backlogs_[uid] = *count;
-    } else if (const auto count = queue->here ? count_own_backlog(*queue) : std::nullopt) {
-        send_aside(peer, core_.pool, kBacklog, fmt::format("{} {}", uid.value(), *count));
-    }
-    return true;
 }
 
 void RemoteMover::move_to(cluster::NodeId node, RemoteMove move) {
@@ -169,6 +101,7 @@ void RemoteMover::send_move(RemoteNode& peer, RemoteMove move) {
     if (can_return && target && target->settings.has_length_limit())
         tell(peer, PeerImport{kSingleImport | peer.published});
     peer.outgoing.queues = move.queues;
+    core_.disk.charge_sent(*move.copy);
     send_publish(peer, move.copy, true);
     peer.awaited.push_back({peer.published, std::move(move)});
 }
@@ -193,7 +126,6 @@ void RemoteMover::forward_waiting(RemoteNode& peer) {
 
 void RemoteMover::follow_topology() {
     if (std::exchange(topology_epoch_, core_.topology.epoch()) == core_.topology.epoch()) return;
-    backlogs_.clear();
     std::vector<cluster::NodeId> outdated;
     for (const auto& [node, queues] : awaited_queues_) {
         const auto is_elsewhere = [this, at = node](storage::QueueUid uid) {
@@ -238,7 +170,6 @@ void RemoteMover::forward_move(RemoteMove move) {
 }
 
 void RemoteMover::settle_move(const RemoteMove& move) {
-    for (const storage::QueueUid uid : move.queues) backlogs_.erase(uid);
     if (!move.original) return;
     RemoteMove::Original& original = *move.original;
     // A node that wakes up may store a copy in a queue that has been deleted meanwhile.

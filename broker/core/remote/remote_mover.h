@@ -30,12 +30,7 @@ public:
     void move(RemoteMoves moves) override;
     bool has_room_in_transit(const Queue& from) const override;
     bool is_down(const QueueEntry& target) const override;
-    AlarmState alarm_at(const QueueEntry& target) const override;
     MovesInTransit find_moves(const Queue& from) const override;
-    std::optional<std::uint64_t> count_backlog(const QueueEntry& target) const override;
-    void ask_for_backlog(const QueueEntry& target) const override;
-    /// Returns true if the item asks for a backlog or reports one.
-    bool take_backlog_item(RemoteNode& peer, const PeerItem& item);
     void send_moves(RemoteNode& peer);
     /// Redirects the shard's moves after its leader has changed. The previous leader may reject a
     /// pending move only because it has lost the shard.
@@ -56,7 +51,6 @@ public:
 private:
     template <typename Visit>
     void for_each_original(Visit visit) const;
-    AlarmState alarm_of(cluster::NodeId node) const;
     void move_to(cluster::NodeId node, RemoteMove move);
     void send_move(RemoteNode& peer, RemoteMove move);
     void keep_move(RemoteNode& peer, RemoteMove move);
@@ -71,8 +65,6 @@ private:
     std::deque<RemoteMove> moved_here_;
     /// It has each node or shard for which moves wait, with the queues of those moves.
     std::map<cluster::NodeId, std::set<storage::QueueUid>> awaited_queues_;
-    /// It has the answers to ask_for_backlog().
-    std::map<storage::QueueUid, std::uint64_t> backlogs_;
     std::uint64_t topology_epoch_ = 0;
 };
 

@@ -14,6 +14,7 @@ namespace {
 
 /// The approximate size of one reply.
 constexpr std::size_t kCatchUpReplyBytes = 1024 * 1024;
+constexpr Milliseconds kCatchUpSpacePause{500};
 
 }  // namespace
 
@@ -54,6 +55,12 @@ Result<void> ShardCatchUp::handle(RemoteNode& source, const PeerMessages& item) 
     });
     if (found == copies_.end()) return {};
     auto& [shard, copy] = *found;
+    // The messages may be consumed meanwhile, and the state may free space, so it asks again.
+    if (!item.messages.empty() && !core_.disk.fits_here(item.messages.size())) {
+        copy.paused_source = &source;
+        copy.next_request = core_.now.monotonic + kCatchUpSpacePause;
+        return {};
+    }
     LVT_TRY(keep(item.messages));
     copy.wanted.front().from = item.covered;
     if (item.covered >= copy.wanted.front().to) copy.wanted.pop_front();
@@ -106,7 +113,7 @@ void ShardCatchUp::handle(RemoteNode& member, const PeerAsksMessages& item) {
 
 void ShardCatchUp::resume() {
     for (auto& [shard, copy] : copies_) {
-        if (copy.paused_source &&
+        if (copy.paused_source && copy.next_request <= core_.now.monotonic &&
             core_.commits.unsynced_bytes() <= core_.options.unsynced_bytes_max)
             tell(*std::exchange(copy.paused_source, nullptr), copy.wanted.front());
     }

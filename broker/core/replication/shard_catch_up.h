@@ -58,6 +58,8 @@ private:
         std::deque<PeerAsksMessages> wanted;
         /// This node gets the next request when the journal has caught up.
         RemoteNode* paused_source = nullptr;
+        /// After a reply that has found no space, the request is repeated at this time.
+        Milliseconds next_request{0};
     };
     /// The member and the stream that a reply goes to.
     struct Requester {

@@ -12,6 +12,11 @@
 
 namespace lvt::broker {
 
+/// Returns true if the queue stores a message whatever its delivery mode.
+inline bool stores_all(const QueueEntry& queue) {
+    return queue.replicated || queue.settings.type != QueueType::classic;
+}
+
 /// Where a message goes.
 struct Route {
     std::vector<Queue*> queues;
@@ -47,9 +52,6 @@ struct Route {
     /// Returns true if the message is stored whatever its delivery mode. Quorum queues, streams
     /// and replicated queues store all messages, and a delay queue may pass its messages to them.
     bool keeps_all() const {
-        const auto stores_all = [](const QueueEntry& queue) {
-            return queue.replicated || queue.settings.type != QueueType::classic;
-        };
         for (const Queue* const queue : queues)
             if (stores_all(queue->entry) || queue->delayed) return true;
         for (const QueueEntry* const queue : elsewhere)

@@ -181,7 +181,6 @@ void NodeHost::tick() {
     if (now - kPauseMin > last_tick_.load()) resumed_at_ = now;
     last_tick_ = now;
     is_cut_off_ = is_clustered_ && !hooks_.reaches_majority();
-    is_any_volume_full_ = core_.is_any_volume_full();
     parts_.tables.close_idle_sessions();
     own_wills_.on_tick();
     due_wills_.on_tick();

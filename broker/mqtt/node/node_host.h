@@ -43,7 +43,6 @@ public:
     void check_group(Bytes key, ClientAddress client, Bytes filter) override;
     bool has_paused(Milliseconds since, Milliseconds now) const override;
     bool is_cut_off() const override { return is_cut_off_; }
-    bool is_any_volume_full() const override { return is_any_volume_full_; }
     std::optional<Bytes> mapped_vhost(ByteView parameter, ByteView name) const override;
     bool is_clustered() const override { return is_clustered_; }
 
@@ -86,7 +85,6 @@ private:
     std::atomic<Milliseconds> last_tick_{Milliseconds::max()};
     std::atomic<Milliseconds> resumed_at_{Milliseconds::min()};
     std::atomic<bool> is_cut_off_{false};
-    std::atomic<bool> is_any_volume_full_{false};
     /// It guards Mapping::vhosts.
     mutable std::mutex mutex_;
     Mapping by_port_;

@@ -66,8 +66,6 @@ public:
     virtual bool has_paused(Milliseconds since, Milliseconds now) const = 0;
     /// Returns true if the node lacks a majority, which will publish the stored wills of its clients.
     virtual bool is_cut_off() const { return false; }
-    /// Returns true if a volume of the cluster has room only for acks and purges.
-    virtual bool is_any_volume_full() const { return false; }
     /// Looks a name up in a global parameter that maps names to virtual hosts.
     virtual std::optional<Bytes> mapped_vhost(ByteView parameter, ByteView name) const = 0;
     virtual bool is_clustered() const = 0;

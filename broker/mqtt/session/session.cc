@@ -31,7 +31,6 @@ Session::Session(SessionParts parts, const MqttConfig& config, Host& host)
 void Session::take_input(ByteView input) {
     last_received_ = context_.now.monotonic;
     if (state_ > State::running) return;
-    if (state_ == State::running) queues_.write_due_epoch();
     verify_after_pause();
     if (input_.empty()) {
         input_ = read_packets(input);

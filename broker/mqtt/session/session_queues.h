@@ -37,8 +37,6 @@ public:
     void find_missing_deliveries();
     /// Writes the session's record again, which ends the connection if a newer one has the session.
     void verify_epoch(std::function<void()> done);
-    /// Writes the epoch of a resumed session once, unless a volume is full.
-    void write_due_epoch();
 
     std::uint32_t expiry_s() const { return expiry_s_; }
     /// Sets the expiry, up to the configured maximum. open() and close() apply it.
@@ -139,7 +137,6 @@ private:
     std::unique_ptr<Opening> opening_;
     std::unique_ptr<Change> change_;
     bool ends_groups_ = true;
-    bool is_epoch_due_ = false;
     std::uint32_t expiry_s_ = 0;
     std::uint32_t declared_expiry_s_ = 0;
 };

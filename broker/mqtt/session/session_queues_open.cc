@@ -113,13 +113,6 @@ void SessionQueues::verify_epoch(std::function<void()> done) {
         std::move(done));
 }
 
-void SessionQueues::write_due_epoch() {
-    // The last space of a volume is for acks and purges, and reconnections would use it up.
-    if (!is_epoch_due_ || context_.host.is_any_volume_full()) return;
-    is_epoch_due_ = false;
-    verify_epoch(nullptr);
-}
-
 void SessionQueues::find_missing_deliveries() {
     amqp::QueueDeclare passive;
     passive.queue = session_queue_name(context_.client_id, 1);
@@ -155,8 +148,7 @@ void SessionQueues::resume() {
             const StoredSession& stored = opening_->stored;
             if (stored.user.empty() || (context_.epoch != 0 && stored.first_salt == 0))
                 return verify_epoch([this] { restore_next(); });
-            is_epoch_due_ = context_.epoch != 0;
-            write_due_epoch();
+            if (context_.epoch != 0) verify_epoch(nullptr);
             restore_next();
         });
     });

@@ -27,6 +27,7 @@ leveret_test(core_behaviour_test
         delivery/damaged_queue_test.cc
         delivery/dead_letter_test.cc
         delivery/full_target_test.cc
+        delivery/full_volume_test.cc
         delivery/own_queues_test.cc
         delivery/delayed_exchange_test.cc
         delivery/delayed_retry_test.cc

@@ -5,7 +5,6 @@ if(TARGET leveret_mqtt)
             cluster_simulation_test.cc
             deletion_test.cc
             flights_test.cc
-            full_volume_test.cc
             packet_identities_test.cc
             sim_devices.cc
             sim_mqtt_node.cc

@@ -44,9 +44,9 @@ TEST(ResourceWatch, LooksAtOnceWhereMuchWasRead) {
         {[] { return true; },
          [](AlarmState) {},
          nullptr,
-         [&] {
+         [&](std::uint64_t) {
              ++checks;
-             return false;
+             return UINT64_MAX;
          }});
     int checks_before = 0;
     loop.post([&] {
@@ -75,31 +75,10 @@ TEST(ResourceWatch, KeepsCheckingWhenNoClientIsConnected) {
              loop.stop();
          },
          nullptr,
-         [&] { return ++checks > 1; }});
+         [&](std::uint64_t) { return ++checks > 1 ? 0 : UINT64_MAX; }});
     loop.run();
     EXPECT_TRUE(told.disk);
     EXPECT_EQ(checks, 2);
-}
-
-/// A quota may be used up although the volume has room.
-TEST(ResourceWatch, MeasuresAFullVolumeBetweenItsChecks) {
-    EventLoop loop;
-    const SystemClock clock;
-    NullLogSink log;
-    int checks = 0;
-    int measurements = 0;
-    ResourceWatch::Hooks hooks;
-    hooks.anyone_connected = [] { return false; };
-    hooks.before_check = [&] { ++checks; };
-    hooks.store_is_full = hooks.store_lacks_spare = [] { return true; };
-    hooks.store_usable_bytes = [&] { return std::uint64_t{1} << (20 + ++measurements); };
-    hooks.on_alarm = [&](AlarmState) {
-        if (measurements == 5) loop.stop();
-    };
-    ResourceWatch watch({}, loop, clock, log, hooks);
-    loop.run();
-    EXPECT_EQ(watch.alarm().disk_usable_bytes, std::uint64_t{1} << 25);
-    EXPECT_LT(checks, measurements);
 }
 
 TEST(ResourceWatch, AStoreWithoutRoomIsTheDiskAlarm) {
@@ -118,7 +97,7 @@ TEST(ResourceWatch, AStoreWithoutRoomIsTheDiskAlarm) {
              loop.stop();
          },
          nullptr,
-         [] { return true; }});
+         [](std::uint64_t) { return std::uint64_t{0}; }});
     watch.wake();
     loop.run();
     EXPECT_TRUE(told.disk);

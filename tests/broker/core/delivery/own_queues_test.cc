@@ -19,7 +19,7 @@ TEST(OwnQueues, ShareAQuarterOfTheDiskAndOnlyTheyRejectBeyondIt) {
     for (const char* const name : {"mqtt-subscription-aqos1", "plain"})
         c.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = name, .durable = true});
     const auto accepts = [&](ByteView queue) {
-        broker.core().set_spare_disk_bytes(UINT64_MAX);
+        broker.core().renew_disk_credit(UINT64_MAX);
         c.publish(1, "", queue, Bytes(60'000, 'x'));
         broker.run();
         return std::holds_alternative<amqp::BasicAck>(c.take_all().at(0).method);

@@ -210,7 +210,7 @@ TEST(Tables, AnAlarmDoesNotBeginToBlockAtARetainedCopy) {
     EXPECT_EQ(read_entries(client).size(), 1u);
 }
 
-TEST(Tables, ANearlyFullVolumeTakesANewWillOnlyIfItsConnectionHasEnded) {
+TEST(Tables, AFullVolumeTakesANewWillOnlyIfItsConnectionHasEnded) {
     SimBroker broker;
     SimClient& client = table_client(broker);
     const auto takes = [&](ByteView key, ByteView value) {
@@ -218,9 +218,7 @@ TEST(Tables, ANearlyFullVolumeTakesANewWillOnlyIfItsConnectionHasEnded) {
         return std::holds_alternative<amqp::BasicAck>(client.next("a confirm").method);
     };
     ASSERT_TRUE(takes("will.old", "x"));
-    AlarmState alarm;
-    alarm.disk = alarm.disk_is_critical = true;
-    broker.core().on_alarm(alarm, broker.clock().now());
+    broker.leave_unreserved(0);
     EXPECT_FALSE(takes("will.new", "x"));
     EXPECT_TRUE(takes("will.old", ""));
     amqp::PropertiesBuilder ended;
@@ -349,18 +347,18 @@ TEST_P(ReplicatedTableTest, EveryNodeReadsAndWritesAlsoAfterAFailover) {
     for (std::size_t node = 1; node < 3; ++node) EXPECT_EQ(read_at(node), expected) << node;
 }
 
-TEST_P(ReplicatedTableTest, NoNewWillIsStoredWhileTheVolumeOfAnyNodeIsNearlyFull) {
+TEST_P(ReplicatedTableTest, NoNewWillIsStoredWhileTheVolumeOfAnyNodeIsFull) {
     SimClient& client = table_client(nodes.node(1));
-    const auto stores_will = [&](std::size_t node, AlarmState alarm) {
-        nodes.node(node).core().on_alarm(alarm, nodes.node(node).clock().now());
+    const auto stores_will = [&](std::size_t node, std::uint64_t unreserved_bytes) {
+        nodes.node(node).leave_unreserved(unreserved_bytes);
         nodes.advance(Milliseconds{100});
         send_state(client, "", fmt::format("will.{}", node), "x", 1);
         nodes.advance(Milliseconds{100});
         return confirms(client).first == 1;
     };
     for (std::size_t node = 0; node < 3; ++node) {
-        EXPECT_FALSE(stores_will(node, {.disk = true, .disk_is_critical = true})) << node;
-        EXPECT_TRUE(stores_will(node, {.disk = true})) << node;
+        EXPECT_FALSE(stores_will(node, 0)) << node;
+        EXPECT_TRUE(stores_will(node, 1'000'000)) << node;
     }
 }
 

@@ -52,9 +52,6 @@ private:
     void move(RemoteMoves) override {}
     bool has_room_in_transit(const Queue&) const override { return true; }
     MovesInTransit find_moves(const Queue&) const override { return {}; }
-    std::optional<std::uint64_t> count_backlog(const QueueEntry&) const override { return {}; }
-    void ask_for_backlog(const QueueEntry&) const override {}
-    AlarmState alarm_at(const QueueEntry&) const override { return {}; }
     bool is_down(const QueueEntry&) const override { return false; }
 };
 

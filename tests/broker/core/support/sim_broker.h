@@ -158,6 +158,12 @@ public:
     /// False: commits wait until sync().
     void set_auto_sync(bool on) { auto_sync_ = on; }
     void sync() { store_.sync(); }
+    /// Reports a measurement of the disk, which holds until the next one or a restart.
+    void leave_unreserved(std::uint64_t bytes) {
+        core_->renew_disk_credit(bytes);
+        core_->on_disk_credit(clock_.now());
+        end_turn();
+    }
 
     Core& core() { return *core_; }
     /// Ends a turn of whatever the test has called itself.
