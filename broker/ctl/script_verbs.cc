@@ -155,7 +155,7 @@ constexpr AbsentVerbs kAbsentVerbs[] = {
     {"remove_classic_queue_mirroring_from_policies",
      "policies with ha-mode stay valid, and may decide which queues are replicated"},
     {"activate_free_disk_space_monitoring deactivate_free_disk_space_monitoring",
-     "use 'set_disk_free_limit', where 0 turns the alarm off"},
+     "use 'set_disk_free_limit'"},
     {"command_line_arguments os_env", "'environment' shows every setting and its source"},
     {"cipher_suites tls_versions",
      "the listeners offer TLS 1.2 and 1.3 with OpenSSL's ciphers: see ssl_options.ciphers"},

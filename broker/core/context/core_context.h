@@ -44,9 +44,11 @@ struct CoreContext {
     CoreContext& operator=(const CoreContext&) = delete;
 
     bool clustered() const { return node.id.value() != 0; }
-    /// Returns true if publishers may have to wait, because an alarm is on or the disk lags.
-    bool is_short() const {
-        return alarm.any() || commits.unsynced_bytes() > options.unsynced_bytes_max;
+    /// Returns true if the message's publisher may have to wait: for an alarm, for the journal, or
+    /// for disk space.
+    bool is_short(const Message& message) const {
+        return alarm.any() || commits.unsynced_bytes() > options.unsynced_bytes_max ||
+               !disk.fits(message.charge());
     }
     /// Returns the wall clock without its steps (see MessageClock), in milliseconds since 1970.
     std::uint64_t wall_ms() const { return static_cast<std::uint64_t>(clock.at(now).count()); }

@@ -172,7 +172,11 @@ bool FlowControl::is_spared(SessionState& session, const Message& message) const
 }
 
 void FlowControl::hold_back(SessionState& session, const Message& message) {
-    if (core_.alarm.any() && !session.blocked && !is_spared(session, message)) block(session);
+    if (!session.blocked &&
+        !(core_.alarm.any() ? is_spared(session, message) : core_.disk.fits(message.charge()))) {
+        session.blocked_bytes = message.charge();
+        block(session);
+    }
     if (message.persistent() && core_.commits.unsynced_bytes() > core_.options.unsynced_bytes_max)
         throttle(session);
 }
@@ -277,7 +281,8 @@ void FlowControl::release() {
         for (auto& session : lane) {
             if (!session || !(session->blocked || session->is_throttled(ThrottleReason::backlog)))
                 continue;
-            if (session->blocked && (!alarm || is_exempt(*session))) {
+            if (session->blocked &&
+                (alarm ? is_exempt(*session) : core_.disk.fits(session->blocked_bytes))) {
                 session->blocked = false;
                 sessions_.order().end_loss(sender_of(*session, kLossByAlarm));
                 session->spared_bytes = 0;
@@ -295,7 +300,7 @@ void FlowControl::release() {
             any_ |= session->blocked || session->is_throttled(ThrottleReason::backlog);
         }
     }
-    if (!alarm) next_nacks_.reset();
+    if (!alarm && !any_) next_nacks_.reset();
     for (const ChannelKey& key : released) {
         if (ChannelState* const channel = sessions_.find_channel(key)) sessions_.resume(*channel);
     }

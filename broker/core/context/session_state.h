@@ -240,6 +240,8 @@ struct SessionState : Principal {
     const char* close_denial = nullptr;
     /// It has published while an alarm was on, and was told.
     bool blocked = false;
+    /// The publish at which the connection was blocked has this size.
+    std::uint64_t blocked_bytes = 0;
     Milliseconds blocked_since{0};
     /// Only FlowControl::set changes these bits.
     std::uint8_t throttle_reasons = 0;

@@ -86,7 +86,8 @@ void Publishing::publish(ChannelState& channel, Publish& command) {
     if (is_table_write && exchange == ByteView(kSessionTable)) [[unlikely]]
         return write_table(channel, command);
     // An alarm that has let a publish pass must not block its retained copy and its packet ID.
-    if (core_.is_short() && !command.is_will && !(is_table_write && core_.alarm.any())) [[unlikely]]
+    if (core_.is_short(*command.message) && !command.is_will &&
+        !(is_table_write && core_.alarm.any())) [[unlikely]]
         flow_control_.hold_back(*channel.session, *command.message);
     // RabbitMQ stops reading between header and body.
     if (channel.session->blocked && !command.message->body().empty() && !command.is_will)
