@@ -229,7 +229,7 @@ class SmallVolume(BrokerCase):
 
     def await_in_alarm(self, condition, explain):
         """Keeps the free space just below the limit, even if a compaction frees some meanwhile."""
-        await_true(lambda: self.volume.fill(keep=20 * MB) or condition(), explain)
+        await_true(lambda: self.volume.fill(keep=11 * MB) or condition(), explain)
 
     def test_a_disk_alarm_frees_a_small_share_of_each_table(self):
         for _ in range(40):
@@ -312,12 +312,12 @@ class Followers(OperateCase):
 
         def is_alarmed_after_filling():
             # The follower may still free files, so one filling is not always enough.
-            volume.fill(keep=17 * MB)
+            volume.fill(keep=9 * MB)
             return "disk alarm set" in follower.log()
 
         publish(first.broker, random_bodies(300))
         await_true(lambda: min(sizes()) > 18 * MB, sizes)
-        # The alarm starts below 22 MB, and only the space of the backlog can end it.
+        # The alarm starts below 13 MB, and only the space of the backlog can end it.
         await_true(is_alarmed_after_filling, follower.log)
         self.assertEqual(300, sum(1 for _ in consume(first.broker, 300)))
         await_true(lambda: max(sizes()) < 2 * MB, sizes)

@@ -1,7 +1,9 @@
 """A data volume on which nothing is free: a tmpfs, which only root may mount
 (skipped aloud for others)."""
 
+import itertools
 import json
+import os
 import subprocess
 import threading
 import time
@@ -33,6 +35,10 @@ class VolumeCase(BrokerCase):
         self.volume = small_volume.SmallVolume(self.directory / "data", self.size)
         self.addCleanup(self.volume.close)
         return super().new_broker()
+
+    def used_bytes(self):
+        volume = os.statvfs(self.volume.directory)
+        return (volume.f_blocks - volume.f_bavail) * volume.f_frsize
 
     def channel(self):
         connection = pika.BlockingConnection(pika.URLParameters(self.url))
@@ -74,23 +80,52 @@ class VolumeWithoutSize(VolumeCase):
         self.assert_work_continues(self.start_worker("work", "dead", bytes(2_000_000)))
 
 
-class LargeBallast(VolumeCase):
-    size = "400m"
-    settings = ("disk_free_limit.absolute=1MB", "store.ballast_size=32MB")
+class StatedSize(VolumeCase):
+    size = "2g"
+    settings = ("store.volume_size=64MiB", "disk_free_limit.absolute=1MB")
 
-    def test_a_move_that_fits_into_the_ballast_finishes(self):
-        count = 18_000_000 // file_faults.BODY_BYTES
-        file_faults.publish(self.broker, [], "target")
-        file_faults.publish(self.broker, range(count))
-        ballast = self.volume.directory / "ballast"
-        await_true(lambda: ballast.stat().st_size >= 32_000_000, self.broker.log_text)
-        self.volume.fill()
-        self.broker.await_log("disk alarm set")
-        moved = file_faults.ctl(self.volume.directory, "-t", "30", "move_messages", "q", "target")
-        self.assertEqual(0, moved.returncode, moved.stderr)
-        numbers = []
-        file_faults.take_all(self.broker, numbers, "target")
-        self.assertEqual(list(range(count)), numbers)
+    def fill(self):
+        """Publishes to "q" until the alarm, and returns the number of confirmed messages."""
+        parameters = pika.URLParameters(self.url)
+        parameters.blocked_connection_timeout = 0.1
+        channel = pika.BlockingConnection(parameters).channel()
+        channel.confirm_delivery()
+        channel.queue_declare("q", durable=True)
+        count = 0
+        with suppress(pika.exceptions.ConnectionBlockedTimeout):
+            while count < 1000:
+                channel.basic_publish("", "q", file_faults.body_of(count), file_faults.PERSISTENT)
+                count += 1
+        return count
+
+    def test_the_data_stays_within_it_and_a_purge_ends_the_alarm(self):
+        self.assertGreater(self.fill(), 300)
+        self.assertLess(self.used_bytes(), 64 << 20)
+        self.assertEqual(0, file_faults.ctl(self.volume.directory, "purge_queue", "q").returncode)
+        file_faults.publish(self.broker, range(200))
+
+    def test_a_worker_turns_a_full_volume_of_jobs_into_results(self):
+        count = self.fill()
+        # The alarm lasts, however much the worker frees.
+        file_faults.ctl(self.volume.directory, "set_disk_free_limit", "1GB")
+        channel = self.channel()
+        channel.queue_declare("results", durable=True)
+        channel.basic_qos(prefetch_count=5)
+        for method, _, body in itertools.islice(channel.consume("q"), count):
+            channel.basic_publish("", "results", body, file_faults.PERSISTENT)
+            channel.basic_ack(method.delivery_tag)
+        self.assertEqual(list(range(count)), file_faults.take_all(self.broker, [], "results"))
+
+
+class QuietBroker(VolumeCase):
+    size = "2g"
+    settings = ("journal.size=128MiB", "store.ballast_size=4MiB")
+
+    def test_it_gives_back_the_space_of_a_deleted_queue(self):
+        file_faults.publish(self.broker, range(600))
+        self.assertGreater(self.used_bytes(), 60_000_000)
+        self.assertEqual(0, file_faults.ctl(self.volume.directory, "delete_queue", "q").returncode)
+        await_true(lambda: self.used_bytes() < 40 << 20, self.used_bytes)
 
 
 class FullDisk(VolumeCase):
