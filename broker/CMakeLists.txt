@@ -1,7 +1,7 @@
 # Left to right: each folder includes itself and what stands before it. A folder that an option
 # leaves out adds only its descriptor.
 set(folders core session amqp metrics net auth config http amqp_client links client management ctl
-    node member control websocket service sqs stomp mqtt logins testkit)
+    node member websocket service sqs stomp mqtt logins testkit)
 if(LEVERET_PROGRAM)
     list(APPEND folders bench)
 endif()

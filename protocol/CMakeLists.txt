@@ -51,7 +51,7 @@ leveret_library(leveret_http_codec
         http/message.cc
         http/multipart.cc
         http/path.cc
+        http/request_reader.cc
+        http/response_reader.cc
+        http/response_writer.cc
     LIBRARIES leveret_protocol)
-if(LEVERET_HTTP_API OR LEVERET_METRICS OR LEVERET_SQS)
-    target_sources(leveret_http_codec PRIVATE http/request_reader.cc http/response_writer.cc)
-endif()

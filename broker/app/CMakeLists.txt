@@ -9,6 +9,18 @@ add_library(leveret_app STATIC
     broker_operations.cc
     embedding.cc
     library/older_runtime.cc
+    routes/access_routes.cc
+    routes/backup_routes.cc
+    routes/cluster_routes.cc
+    routes/damage_routes.cc
+    routes/list_routes.cc
+    routes/node_operations.cc
+    routes/node_routes.cc
+    routes/queue_routes.cc
+    routes/quorum_routes.cc
+    routes/recovery_routes.cc
+    routes/replica_controller.cc
+    routes/stream_routes.cc
     test_broker/api_checks.cc
     test_broker/api_relay.cc
     test_broker/reserved_port.cc
@@ -24,7 +36,7 @@ add_library(leveret_app STATIC
     services/features.cc
     process/tables.cc
     feature_list.cc)
-leveret_optional(leveret_app HTTP_API "management_server")
+leveret_optional(leveret_app HTTP_API)
 leveret_optional(leveret_app METRICS "prometheus_server")
 leveret_optional(leveret_app SQS)
 leveret_optional(leveret_app STOMP)

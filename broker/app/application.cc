@@ -47,6 +47,8 @@ Result<void> Application::bind() {
     std::vector<const Feature*> wanted;
     std::size_t lanes = std::max(1u, config.io_threads);
     for (const Feature* const one : features()) {
+        if (one->socket_routes)
+            std::ranges::copy(one->socket_routes(), std::back_inserter(node_.routes));
         if (!one->make_service || (one->is_wanted && !one->is_wanted(node_.options))) continue;
         wanted.push_back(one);
         lanes += one->inner_lanes;
@@ -71,6 +73,7 @@ Result<void> Application::build() {
     LVT_TRY(recover());
     make_watch();
     node_.clients.make_lanes();
+    make_operations();
     for (const auto& service : node_.services) service->attach();
     LVT_TRY(open_control());
     if (!node_.member) LVT_TRY(read_definition_files());
@@ -139,58 +142,35 @@ std::optional<std::uint64_t> Application::check_space(std::uint64_t wanted_bytes
     return unreserved;
 }
 
-Result<void> Application::open_control() {
-    if (node_.member) {
-        node_.member->serve(InquiryKind::control, [this](std::string question, const auto& reply) {
-            node_.thread->loop().post([this, reply, question = std::move(question)] {
-                if (node_.control) return node_.control->answer_member(question, reply);
-                reply(kExitUnavailable, "this node is not operated by ctl");
-            });
-        });
-    }
-    const ApplicationOptions& options = node_.options;
-    const std::filesystem::path& directory =
-        options.control_socket ? node_.config.data_dir : options.control_directory;
-    if (directory.empty() && !options.is_embedded) return {};
-    ControlHooks hooks;
-    hooks.on_stop_requested = options.on_stop_requested;
-    hooks.stop_app = [this](std::function<void()> done) { stop_app(std::move(done)); };
+void Application::make_operations() {
+    NodeOperations::Hooks hooks;
+    hooks.stop_app = std::bind_front(&Application::stop_app, this);
     hooks.start_app = [this] { return start_app(); };
-    hooks.certificates = [this] { return node_.describe().certificates; };
-    hooks.speaks_http = node_.serve_http_owner;
-    hooks.speaks_amqp = [this](OwnedFd socket) {
-        ::fcntl(socket.get(), F_SETFL, ::fcntl(socket.get(), F_GETFL) | O_NONBLOCK);
-        node_.clients.serve_amqp(std::move(socket), true);
-    };
-    hooks.cluster_status = [this] { return node_.cluster_status(); };
-    hooks.node_facts = [this] { return node_.facts(); };
-    hooks.cluster = [this] { return node_.member ? &node_.member->server() : nullptr; };
-    hooks.store = [this] { return node_.store.get(); };
-    hooks.members = node_.members();
-    hooks.restart = options.on_restart_requested;
-    hooks.app_stopped = options.app_stopped;
-    hooks.set_log_level = options.set_log_level;
-    hooks.rotate_logs = options.rotate_logs;
+    hooks.suspend_listeners = [this](bool suspended) { return suspend_listeners(suspended); };
     hooks.is_booting = [this] {
         return definitions_ == Definitions::importing || !definition_files_.empty();
     };
-    hooks.on_damage_discarded = [this] {
-        if (node_.member) node_.member->accept_lost_messages();
-    };
-    hooks.suspend_listeners = [this](bool suspended) { return suspend_listeners(suspended); };
-    hooks.verbs = std::move(node_.verbs);
-    Result<std::unique_ptr<BrokerControl>> control = BrokerControl::open(
-        directory,
-        node_.config,
-        *node_.core,
-        *node_.thread,
+    operations_ = std::make_unique<NodeOperations>(node_, std::move(hooks));
+    node_.parts.add(*operations_);
+}
+
+Result<void> Application::open_control() {
+    const std::filesystem::path& directory = node_.options.socket_directory();
+    if (directory.empty()) return {};
+    auto server = ControlServer::listen(
+        node_.thread->loop(),
         node_.clock,
-        *node_.watch,
-        listeners(),
+        directory,
         node_.log,
-        std::move(hooks));
-    if (control.has_error()) return control.error();
-    node_.control = std::move(*control);
+        {.http =
+             [this](OwnedFd socket) { node_.serve_http_owner(std::move(socket), kControlPeer); },
+         .amqp =
+             [this](OwnedFd socket) {
+                 ::fcntl(socket.get(), F_SETFL, ::fcntl(socket.get(), F_GETFL) | O_NONBLOCK);
+                 node_.clients.serve_amqp(std::move(socket), true);
+             }});
+    if (server.has_error()) return server.error();
+    control_ = std::move(*server);
     return {};
 }
 
@@ -199,11 +179,18 @@ bool Application::is_running() const {
     return running_ && !failed_;
 }
 
-void Application::control(std::string verb, boost::json::object args, ControlHandler::Done done) {
-    node_.thread->loop().post(
-        [this, verb = std::move(verb), args = std::move(args), done = std::move(done)] {
-            node_.control->run(verb, args, done);
-        });
+void Application::call_route(
+    http::Verb verb, const std::string& path, const boost::json::object& body,
+    std::function<void(http::Response)> done) {
+    http::Request request;
+    request.verb = verb;
+    request.target = "/api" + path;
+    request.body = boost::json::serialize(body);
+    request.peer = kControlPeer;
+    request.trusted = true;
+    node_.api->handle(std::move(request), [done = std::move(done)](const http::MakeResponse& make) {
+        done(make());
+    });
 }
 
 void Application::run() {
@@ -222,10 +209,7 @@ void Application::run() {
             {.facts = [this] { return node_.facts(); },
              .on_progress = [this] { open_if_ready(); },
              .on_tick = [this] { notify_services(); },
-             .on_removed =
-                 [this] {
-                     if (node_.control) node_.control->stop_app();
-                 }});
+             .on_removed = [this] { operations_->stop_app([] {}); }});
     } else {
         node_.thread->loop().post([this] { import_definition_files(); });
     }

@@ -2,6 +2,8 @@
 // cluster member and the services in order, and stops them in reverse.
 #pragma once
 
+#include "broker/app/routes/node_operations.h"
+#include "broker/ctl/control_server.h"
 #include "broker/node/startup_definitions.h"
 #include "broker/service/service.h"
 
@@ -31,8 +33,10 @@ public:
     void crash();
     /// Cuts or restores the links to other nodes. Any thread may call it.
     void set_isolated(bool isolated);
-    /// See NodeContext::serve_http_owner, which must not be null.
-    void adopt_http_owner(OwnedFd socket) const { node_.serve_http_owner(std::move(socket)); }
+    /// See NodeContext::serve_http_owner.
+    void adopt_http_owner(OwnedFd socket) const {
+        node_.serve_http_owner(std::move(socket), "test kit");
+    }
     ClientPorts& clients() { return node_.clients; }
     CoreThread& core_thread() const { return *node_.thread; }
 
@@ -45,9 +49,11 @@ public:
     bool failed() const;
     /// Returns false once the node has failed, or has begun to stop.
     bool is_running() const;
-    /// Runs a verb of the control socket in an embedded node. Any thread may call it. `done` runs
-    /// on the core's thread, or never if the node stops first.
-    void control(std::string verb, boost::json::object args, ControlHandler::Done done);
+    /// Makes a request as a client of the control socket. `path` lies below /api, and its response
+    /// must come in one part. Any thread may call it. `done` is never called if the node stops first.
+    void call_route(
+        http::Verb verb, const std::string& path, const boost::json::object& body,
+        std::function<void(http::Response)> done);
 
 private:
     explicit Application(ApplicationOptions options);
@@ -59,6 +65,7 @@ private:
     void make_watch();
     /// Measures the store's space for the core and for the ResourceWatch.
     std::optional<std::uint64_t> check_space(std::uint64_t wanted_bytes);
+    void make_operations();
     Result<void> open_control();
     void run();
     void fail(Error error);
@@ -97,6 +104,9 @@ private:
     bool lanes_empty_ = false;  // guarded by mutex_
 
     NodeContext node_;
+    std::unique_ptr<NodeOperations> operations_;
+    /// It is null if the node has no control socket.
+    std::unique_ptr<ControlServer> control_;
     /// The files of load_definitions that wait for their import, in order.
     std::deque<DefinitionFile> definition_files_;
     enum class Definitions : std::uint8_t { waiting, importing, imported };

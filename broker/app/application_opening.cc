@@ -74,7 +74,6 @@ void Application::on_accepting_changed() {
                            Core& core, Time now) { core.set_refuses_clients(refuses, now); });
     if (node_.member) node_.member->broadcast_facts(true);
     notify_services();
-    if (node_.control && node_.clients.is_accepting()) node_.control->on_serving();
 }
 
 void Application::notify_services() {

@@ -88,7 +88,8 @@ void Application::stop() {
     node_.thread->stop_and_join();
     for (const auto& lane : node_.clients.lanes()) lane->join();
     std::for_each(services.rbegin(), services.rend(), std::mem_fn(&Service::stop));
-    node_.control.reset();
+    control_.reset();
+    operations_.reset();
     if (node_.member) node_.member->server().stop();
     if (!node_.store) return;
     // Waits until everything is durable.

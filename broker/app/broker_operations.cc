@@ -2,6 +2,7 @@
 #include "broker/app/running_broker.h"
 #include "broker/client/values.h"
 #include "broker/core/message/message_preview.h"
+#include "protocol/base/text.h"
 
 #include <boost/json/parse.hpp>
 #include <fmt/format.h>
@@ -17,7 +18,6 @@ namespace json = boost::json;
 using lvt::broker::AdminOutcome;
 using lvt::broker::AdminReply;
 using lvt::broker::Application;
-using lvt::broker::ControlAnswer;
 
 /// Calls `start` with a function for the reply, and waits for that. A node that stops sends none.
 template <class Reply, class Start>
@@ -32,19 +32,23 @@ Result<Reply> await_reply(const Application& application, const Start& start) {
     return Error{"the broker has stopped", ErrorCode::closed};
 }
 
-Result<json::value> run_verb(Application& application, const char* verb, json::object args) {
-    args["vhost"] = application.config().default_user.vhost;
-    Result<ControlAnswer> answer = await_reply<ControlAnswer>(
-        application, [&](const auto& done) { application.control(verb, std::move(args), done); });
-    if (!answer) return answer.error();
-    if (answer->error.empty())
-        return answer->serialized.empty() ? answer->value : json::parse(answer->serialized);
-    const int exit_code = answer->exit_code;
-    const bool is_invalid =
-        exit_code == lvt::broker::kExitUsage || exit_code == lvt::broker::kExitData;
-    if (answer->error.ends_with("does not exist"))
-        return Error{answer->error, ErrorCode::not_found};
-    return Error{answer->error, is_invalid ? ErrorCode::invalid : ErrorCode::other};
+/// Sends a POST. In `path`, {} stands for the default virtual host.
+Result<json::value> post(
+    Application& application, const std::string& path, const json::object& body) {
+    const std::string vhost = lvt::percent_encoded(application.config().default_user.vhost);
+    Result<lvt::http::Response> response =
+        await_reply<lvt::http::Response>(application, [&](const auto& done) {
+            application.call_route(
+                lvt::http::Verb::post, fmt::format(fmt::runtime(path), vhost), body, done);
+        });
+    if (!response) return response.error();
+    const json::value value = json::parse(response->body);
+    if (response->status == 200) return value;
+    if (response->status == 404)
+        return Error{"the queue or its virtual host does not exist", ErrorCode::not_found};
+    const bool is_invalid = response->status == 400 || response->status == 409;
+    return Error{
+        lvt::string_field(value, "reason"), is_invalid ? ErrorCode::invalid : ErrorCode::other};
 }
 
 Result<AdminReply> administer(Application& application, lvt::broker::AdminRequest request) {
@@ -64,7 +68,7 @@ Result<std::vector<QueueStatus>> Broker::list_queues() {
     if (const Result<void> allowed = running_->check_may_wait(); !allowed) return allowed.error();
     const json::array columns{"name", "messages_ready", "messages_unacknowledged", "consumers"};
     Result<json::value> rows =
-        run_verb(*running_->application, "list_queues", {{"columns", columns}});
+        post(*running_->application, "/ctl/list/queues/{}", {{"columns", columns}});
     if (!rows) return rows.error();
     std::vector<QueueStatus> queues;
     for (const json::value& value : rows->as_array()) {
@@ -107,8 +111,10 @@ Result<std::vector<Message>> Broker::peek(std::string_view queue, std::size_t co
 Result<RetryCounts> Broker::retry_messages(std::string_view queue, std::uint64_t count) {
     if (const Result<void> allowed = running_->check_may_wait(); !allowed) return allowed.error();
     if (count == 0) return lvt::api::invalid("the count must not be 0");
-    Result<json::value> reply =
-        run_verb(*running_->application, "retry_messages", {{"queue", queue}, {"count", count}});
+    Result<json::value> reply = post(
+        *running_->application,
+        "/queues/{}/" + lvt::percent_encoded(queue) + "/move",
+        {{"where_it_died", true}, {"count", std::min<std::uint64_t>(count, INT64_MAX)}});
     if (!reply) return reply.error();
     const json::object& counts = reply->as_object();
     return RetryCounts{
@@ -142,7 +148,7 @@ Result<void> Broker::backup(const std::filesystem::path& directory) {
     const std::filesystem::path target = std::filesystem::absolute(directory, error);
     if (error) return lvt::api::invalid("the backup's directory: " + error.message());
     const Result<json::value> reply =
-        run_verb(*running_->application, "backup", {{"directory", target.string()}});
+        post(*running_->application, "/ctl/backup", {{"directory", target.string()}});
     return reply ? Result<void>() : reply.error();
 }
 

@@ -14,7 +14,7 @@ namespace lvt::broker {
 
 // A descriptor only passes these types of higher layers on.
 struct ApplicationOptions;
-struct ControlVerb;
+
 struct CtlVerb;
 struct Endpoint;
 struct KeyRule;
@@ -69,9 +69,9 @@ struct Feature {
     /// Adapts the configuration to a test broker. Other machines can reach one that `is_exposed`.
     void (*adapt_to_tests)(Config& config, bool is_exposed) = nullptr;
 
-    /// These are its verbs of `leveret ctl`, and the handlers that every node has for them.
+    /// These are its verbs of `leveret ctl`, and the routes below /api/ctl that every node has for them.
     std::span<const CtlVerb> (*verbs)() = nullptr;
-    std::vector<ControlVerb> (*control_verbs)() = nullptr;
+    std::vector<std::span<const Endpoint>> (*socket_routes)() = nullptr;
     /// The HTTP API serves these on a node that has the service.
     std::vector<std::span<const Endpoint>> (*routes)() = nullptr;
 

@@ -31,7 +31,7 @@ leveret_library(leveret_ctl COLD
         verb_help.cc
         wait_verbs.cc
     LIBRARIES leveret_protocol leveret_config leveret_auth leveret_amqp_client leveret_drain leveret_net
-        Boost::json)
+        leveret_http_codec Boost::json)
 if(LEVERET_PROGRAM)
     target_sources(leveret_ctl PRIVATE run_ctl.cc)
     target_link_libraries(leveret_ctl PUBLIC leveret_command_lines)

@@ -38,10 +38,10 @@ void print_cells(
 
 std::string term_text(const boost::json::value& value) {
     const boost::json::array* const parts = value.if_array();
-    if (!parts) return cell_text(value);
+    if (!parts) return shown_text(value);
     std::string out;
     for (const boost::json::value& part : *parts)
-        out.append(out.empty() ? "{" : ",").append(cell_text(part));
+        out.append(out.empty() ? "{" : ",").append(shown_text(part));
     return out + "}";
 }
 

@@ -1,5 +1,4 @@
 // Health checks: what rabbitmq-diagnostics answers in words and exit codes.
-#include "broker/config/feature.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/node_status.h"
 #include "broker/ctl/verb.h"
@@ -21,8 +20,7 @@ namespace {
 namespace json = boost::json;
 
 int fail_check(VerbContext& context, const std::string& text) {
-    context.err << "Error:\n" << text << '\n';
-    return kExitUnavailable;
+    return complain(context, {text, kExitUnavailable});
 }
 
 /// Queues that would not go on without the node, in the words of a check.
@@ -31,34 +29,32 @@ struct NeededBy {
     std::string_view few;
     std::string_view loss;
     std::string_view none;
-    /// Of the queues that several nodes keep those that would be mirrored in RabbitMQ.
-    bool classic_alone = false;
+    std::string_view check;
 };
 constexpr NeededBy kByQuorum = {
     "quorum of any quorum queues",
     "queues with minimum online quorum",
     "quorum",
-    "quorum queues with minimum quorum"};
+    "quorum queues with minimum quorum",
+    "node-is-quorum-critical"};
 constexpr NeededBy kByMirrors = {
     "data safety of any classic mirrored queues",
     "classic mirrored queues without online synchronised mirrors",
     "the majority of its nodes",
     "classic mirrored queues without online synchronised mirrors",
-    true};
+    "node-is-mirror-sync-critical"};
 
 template <const NeededBy& By>
 int check_needed(VerbContext& context) {
-    const auto found = context.ask("quorum_critical", {}, std::chrono::seconds{10});
+    const auto found = health_check(context, By.check);
     if (found.has_error()) return complain(context, found.error());
     context.banner(
         fmt::format("Checking if node {} is critical for {} ...", context.node, By.what));
-    if (found->at("alone").as_bool())
+    if (string_field(*found, "reason") == "single node cluster")
         return context.print(
             context.expand("Node {node} seems to be the only one in a single node cluster, the "
                            "check does not apply"));
-    json::array queues;
-    for (const json::value& queue : found->at("queues").as_array())
-        if (!By.classic_alone || queue.at("type") == "classic") queues.push_back(queue);
+    const json::array& queues = array_field(*found, "queues");
     if (context.wants_json() && !queues.empty()) {
         const std::string message = fmt::format("Node {} reported local {}", context.node, By.few);
         context.print_json({{"message", message}, {"queues", queues}, {"result", "error"}});
@@ -69,11 +65,11 @@ int check_needed(VerbContext& context) {
         text += fmt::format(
             "{}{} would lose {} if node {} is stopped",
             text.empty() ? "" : "\n",
-            std::string_view(queue.at("readable_name").as_string()),
+            shown_text(queue.at("readable_name")),
             By.loss,
             context.node);
     if (!text.empty()) return fail_check(context, text);
-    if (found->at("cluster").as_bool() && !By.classic_alone)
+    if (!has_passed(*found))
         return fail_check(
             context,
             fmt::format("the cluster would lose its quorum if node {} is stopped", context.node));
@@ -85,111 +81,78 @@ int print_named(VerbContext& context, const char* name, const json::value& value
     return context.print_json({{name, value}, {"node", context.node}, {"result", "ok"}});
 }
 
-struct Endpoint {
-    std::string host;
-    std::string port;
-    std::string protocol;
-};
-
-/// Returns the AMQP listeners, or those under another key of the status.
-std::vector<Endpoint> endpoints(VerbContext& context, const char* key = "listeners") {
-    std::vector<Endpoint> out;
-    for (const json::value& row : array_field(context.status, key)) {
-        const json::object* const object = row.if_object();
-        if (!object || !object->contains("host") || !object->contains("port")) continue;
-        const json::value* const protocol = object->if_contains("protocol");
-        out.push_back(
-            {cell_text(object->at("host")),
-             cell_text(object->at("port")),
-             protocol ? cell_text(*protocol) : "amqp"});
-    }
-    return out;
-}
-
-/// Returns the listeners of AMQP, HTTP, the metrics and the cluster.
-std::vector<Endpoint> all_endpoints(VerbContext& context) {
-    std::vector<Endpoint> out = endpoints(context);
-    for (Endpoint& one : endpoints(context, "other_listeners")) out.push_back(std::move(one));
-    return out;
-}
-
-std::string ports_of(VerbContext& context) {
-    std::string out;
-    for (const Endpoint& endpoint : endpoints(context))
-        out.append(out.empty() ? "" : ", ").append(endpoint.port);
-    return out;
-}
-
 /// A wildcard address is tried on loopback.
-bool can_connect(const Endpoint& endpoint) {
-    std::string host = endpoint.host;
+bool can_connect(std::string host, const std::string& port, Milliseconds timeout) {
     if (host.size() > 2 && host.front() == '[') host = host.substr(1, host.size() - 2);
     if (host == "::" || host == "0.0.0.0") host = "localhost";
     addrinfo hints{};
     hints.ai_socktype = SOCK_STREAM;
     addrinfo* found = nullptr;
-    if (::getaddrinfo(host.c_str(), endpoint.port.c_str(), &hints, &found) != 0) return false;
+    if (::getaddrinfo(host.c_str(), port.c_str(), &hints, &found) != 0) return false;
+    const timeval limit{timeout.count() / 1000, timeout.count() % 1000 * 1000};
     bool connected = false;
     for (const addrinfo* at = found; at && !connected; at = at->ai_next) {
         const OwnedFd socket{::socket(at->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0)};
+        ::setsockopt(socket.get(), SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
         connected = socket.get() >= 0 && ::connect(socket.get(), at->ai_addr, at->ai_addrlen) == 0;
     }
     ::freeaddrinfo(found);
     return connected;
 }
 
+/// Joins the different values of a list with commas.
+std::string listed(const json::array& values) {
+    std::vector<std::string> texts;
+    for (const json::value& value : values)
+        if (std::ranges::count(texts, shown_text(value)) == 0) texts.push_back(shown_text(value));
+    return fmt::to_string(fmt::join(texts, ", "));
+}
+
 template <bool Fails, bool LocalOnly = false>
 int check_alarms(VerbContext& context) {
-    const bool is_local = LocalOnly && context.status.contains("local_alarms");
-    if (is_local) {
-        context.status["alarms"] = json::value(context.status.at("local_alarms"));
-        context.status.erase("node_alarms");
-    }
+    const ControlReply report = health_check(context, LocalOnly ? "local-alarms" : "alarms");
+    if (report.has_error()) return complain(context, report.error());
+    const json::array& alarms = array_field(*report, "alarms");
     if (!Fails && context.wants_json()) {
-        json::object out{
-            {"alarms", array_field(context.status, "alarms")},
-            {"node", context.node},
-            {"result", "ok"}};
-        if (const json::array& all = array_field(context.status, "node_alarms"); !all.empty())
-            out["node_alarms"] = all;
+        json::object out{{"alarms", alarm_names(alarms)}, {"node", context.node}, {"result", "ok"}};
+        if (!alarms.empty()) out["node_alarms"] = alarms;
         return context.print_json(out);
     }
-    std::string text = fmt::to_string(fmt::join(alarm_texts(context.status), ", "));
     const char* const none = LocalOnly ? "local alarms" : "alarms, local or clusterwide";
-    if (text.empty())
+    if (alarms.empty())
         return context.print(fmt::format("Node {} reported no {}", context.node, none));
-    text = fmt::format("Node {} reported alarms: {}", context.node, text);
+    const std::string text = fmt::format(
+        "Node {} reported alarms: {}", context.node, fmt::join(alarm_texts(alarms), ", "));
     return Fails ? fail_check(context, text) : context.print(text);
 }
 
 /// True while the broker imports the files of load_definitions.
 bool is_booting(const VerbContext& context) { return is_true_field(context.status, "booting"); }
 
-/// Returns why the node would not serve its clients, or an empty string.
-std::string serving_obstacle(const VerbContext& context) {
-    return string_field(context.status, "cannot_serve");
-}
-
 int check_leaders(VerbContext& context) {
     const CtlOptions& options = context.options;
-    json::object args;
-    if (!options.has("across-all-vhosts")) args["vhost"] = options.vhost;
-    if (!options.args.empty()) args["queue_pattern"] = options.args.front();
-    const auto queues = context.ask("leaderless_queues", args, std::chrono::seconds{10});
-    if (queues.has_error()) return complain(context, queues.error());
-    if (queues->as_array().empty())
+    const ControlReply report = health_check(
+        context,
+        fmt::format(
+            "quorum-queues-without-elected-leaders/{}{}",
+            options.has("across-all-vhosts") ? "all-vhosts" : "vhost/{vhost}",
+            options.args.empty() ? "" : "/pattern/{0}"));
+    if (report.has_error())
+        return complain(context, explain_vhost(context, report.error()).error());
+    const json::array& queues = array_field(*report, "queues");
+    if (queues.empty())
         return context.print(
             fmt::format("Node {} reported all queues as having an elected leader", context.node));
     if (options.formatter == Formatter::json) {
-        context.print_json(json::object{{"queues", *queues}, {"result", "error"}});
+        context.print_json(json::object{{"queues", queues}, {"result", "error"}});
         return kExitUnavailable;
     }
     std::string text;
-    for (const json::value& queue : queues->as_array())
+    for (const json::value& queue : queues)
         text += fmt::format(
             "{}{} does not have an elected leader",
             text.empty() ? "" : "\n",
-            std::string_view(queue.at("readable_name").as_string()));
+            shown_text(queue.at("readable_name")));
     return fail_check(context, text);
 }
 
@@ -212,7 +175,7 @@ int check_booting(VerbContext& context) {
 
 int check_health(VerbContext& context) {
     if (is_booting(context)) return check_running<true>(context);
-    std::string obstacle = serving_obstacle(context);
+    std::string obstacle = string_field(context.status, "cannot_serve");
     if (const json::array* const problems = context.status["storage_problems"].if_array()) {
         for (const json::value& problem : *problems) {
             const std::string text = cell_text(problem);
@@ -224,78 +187,62 @@ int check_health(VerbContext& context) {
 }
 
 int check_login_backends(VerbContext& context) {
+    const ControlReply report = health_check(context, "login-backends");
+    if (report.has_error()) return complain(context, report.error());
     std::string lines;
-    for (const json::value& problem : array_field(context.status, "login_problems"))
+    for (const json::value& problem : array_field(*report, "problems"))
         lines.append("\n").append(cell_text(problem));
     if (!lines.empty()) return fail_check(context, "Some login backends do not work:" + lines);
     return context.print(context.expand("Node {node} reported no failing login backend"));
 }
 
 int check_vhosts(VerbContext& context) {
-    if (const std::string obstacle = serving_obstacle(context); !obstacle.empty())
-        return fail_check(context, "Some virtual hosts are down: " + obstacle);
+    const ControlReply report = health_check(context, "virtual-hosts");
+    if (report.has_error()) return complain(context, report.error());
+    if (!has_passed(*report)) return fail_check(context, string_field(*report, "reason"));
     return context.print(context.expand("Node {node} reported all vhosts as running"));
 }
 
+/// The port for other members is left out, because it logs a client that does not log in.
 int check_port_connectivity(VerbContext& context) {
-    for (const Endpoint& endpoint : endpoints(context))
-        if (!can_connect(endpoint))
+    json::array ports;
+    for (const json::value& listener : array_field(context.status, "listeners")) {
+        if (listener.at("protocol") == "clustering") continue;
+        const std::string host =
+            context.options.value_or("address", string_field(listener, "interface").c_str());
+        const std::string port = cell_text(ports.emplace_back(listener.at("port")));
+        if (!can_connect(host, port, context.timeout(kDefaultTimeout).value_or(kDefaultTimeout)))
             return fail_check(
                 context,
-                fmt::format(
-                    "Connection attempt to port {} on node {} failed",
-                    endpoint.port,
-                    context.node));
-    return context.print(fmt::format(
-        "Successfully connected to ports {} on node {}.", ports_of(context), context.node));
+                fmt::format("Connection attempt to port {} on node {} failed", port, context.node));
+    }
+    return context.print(
+        fmt::format("Successfully connected to ports {} on node {}.", listed(ports), context.node));
 }
 
 int check_port_listener(VerbContext& context) {
-    const std::string& port = context.options.args.front();
-    for (const Endpoint& endpoint : all_endpoints(context))
-        if (endpoint.port == port)
-            return context.print(
-                fmt::format("A listener for port {} is running on node {}.", port, context.node));
-    context.err << fmt::format(
-        "No listener for port {} is active on node {}. Found listeners that use the following "
-        "ports: {}\n",
-        port,
-        context.node,
-        ports_of(context));
+    const ControlReply report = health_check(context, "port-listener/{0}");
+    if (report.has_error()) return complain(context, report.error());
+    if (has_passed(*report))
+        return context.print(context.expand("A listener for port {0} is running on node {node}."));
+    context.err << context.expand(
+                       "No listener for port {0} is active on node {node}. Found listeners that "
+                       "use the following ports: ")
+                << listed(array_field(*report, "ports")) << '\n';
     return kExitUnavailable;
 }
 
-/// RabbitMQ takes several names for one protocol.
-bool names_protocol(std::string_view asked, const std::string& protocol) {
-    if (protocol == "amqp/ssl") {
-        return asked == "amqp/ssl" || asked == "amqps" || asked == "amqp091/ssl" ||
-               asked == "amqp/tls";
-    }
-    if (asked == "prometheus" || asked.starts_with("web-"))
-        return protocol == fmt::format("http/{}", asked);
-    return listener_name_of(asked) == protocol || (protocol == "amqp" && asked == "amqp091");
-}
-
 int check_protocol_listener(VerbContext& context) {
-    const std::string& protocol = context.options.args.front();
-    std::string found;
-    bool serves = false;
-    for (const Endpoint& endpoint : all_endpoints(context)) {
-        serves = serves || names_protocol(protocol, endpoint.protocol);
-        if (found.find(endpoint.protocol) == std::string::npos)
-            found.append(found.empty() ? "" : ", ").append(endpoint.protocol);
-    }
-    if (serves)
-        return context.print(fmt::format(
-            "A listener for protocol {} is running on node {}.", protocol, context.node));
+    const ControlReply report = health_check(context, "protocol-listener/{0}");
+    if (report.has_error()) return complain(context, report.error());
+    if (has_passed(*report))
+        return context.print(
+            context.expand("A listener for protocol {0} is running on node {node}."));
     return fail_check(
         context,
-        fmt::format(
-            "No listener for protocol {} is active on node {}. Found listeners for the following "
-            "protocols: {}",
-            protocol,
-            context.node,
-            found));
+        context.expand("No listener for protocol {0} is active on node {node}. Found listeners for "
+                       "the following protocols: ") +
+            listed(array_field(*report, "protocols")));
 }
 
 /// Accepts a unit in any case, abbreviated or in the plural. Returns 0 for an unknown one.
@@ -312,15 +259,15 @@ int check_certificate_expiration(VerbContext& context) {
     const std::string within = context.options.value_or("within", "4");
     std::string unit = context.options.value_or("unit", "weeks");
     if (within == "1" && unit.ends_with('s')) unit.pop_back();
+    const double days = std::strtod(within.c_str(), nullptr) * seconds_in(unit) / 86'400;
+    const ControlReply report =
+        health_check(context, fmt::format("certificate-expiration/{:f}/days", days));
+    if (report.has_error()) return complain(context, report.error());
     std::string expiring;
-    for (const json::value& row : array_field(context.status, "certificates")) {
-        const json::object& one = row.as_object();
-        const double left_s =
-            one.at("not_after_s").to_number<double>() - one.at("now_s").to_number<double>();
-        if (left_s > std::strtod(within.c_str(), nullptr) * seconds_in(unit)) continue;
-        expiring +=
-            fmt::format("  {} ({})\n", cell_text(one.at("file")), cell_text(one.at("subject")));
-    }
+    for (const json::value& one : array_field(context.status, "certificates"))
+        if (std::ranges::count(array_field(*report, "expired"), one.at("file")) > 0)
+            expiring += fmt::format(
+                "  {} ({})\n", shown_text(one.at("file")), shown_text(one.at("subject")));
     if (!expiring.empty())
         return fail_check(
             context,
@@ -334,28 +281,9 @@ int check_certificate_expiration(VerbContext& context) {
 }
 
 int list_listeners(VerbContext& context) {
-    std::vector<Endpoint> listed = endpoints(context);
-    for (Endpoint& one : endpoints(context, "other_listeners"))
-        if (std::ranges::any_of(features(), [&](const Feature* feature) {
-                return feature->protocol && one.protocol.find(feature->name) != std::string::npos;
-            }))
-            listed.push_back(std::move(one));
-    json::array rows;
-    for (const Endpoint& endpoint : listed)
-        rows.push_back(
-            {{"interface", endpoint.host},
-             {"node", context.node},
-             {"port", std::stoi(endpoint.port)},
-             {"protocol", endpoint.protocol},
-             {"purpose", listener_purpose(endpoint.protocol)}});
+    const json::array rows = listeners_of(context.status);
     if (context.wants_json()) return print_named(context, "listeners", rows);
-    for (const Endpoint& endpoint : listed)
-        context.out << fmt::format(
-            "Interface: {}, port: {}, protocol: {}, purpose: {}\n",
-            endpoint.host,
-            endpoint.port,
-            endpoint.protocol,
-            listener_purpose(endpoint.protocol));
+    print_listeners(context.out, rows);
     return 0;
 }
 
@@ -395,8 +323,8 @@ constexpr CtlVerb kCheckVerbs[] = {
      {VerbGroup::checks, "Fails if a virtual host is down"},
      "Checking if all vhosts are running on node {node} ...",
      {.run = check_vhosts}},
-    {{"check_port_connectivity"},
-     {VerbGroup::checks, "Connects to every listener"},
+    {{"check_port_connectivity", "[--address <address>]", 0, 0, "address"},
+     {VerbGroup::checks, "Connects to every port for clients", "--address 127.0.0.1"},
      "Testing TCP connections to all active listeners on node {node} ...",
      {.run = check_port_connectivity}},
     {{"check_port_listener", "<port>", 1, 1},
@@ -436,7 +364,7 @@ constexpr CtlVerb kCheckVerbs[] = {
      "Asking node {node} for its boot status ...",
      {.run = check_booting, .app = App::any}},
     {{"listeners"},
-     {VerbGroup::basics, "Lists the ports for clients"},
+     {VerbGroup::basics, "Lists the open ports"},
      "Asking node {node} to report its protocol listeners ...",
      {.run = list_listeners}},
     {{"check_login_backends"},

@@ -20,23 +20,24 @@ void print_names(std::ostream& out, std::string_view heading, const json::value&
         out << "(none)\n";
         return;
     }
-    for (const json::value& name : names.get_array()) out << cell_text(name) << '\n';
+    for (const json::value& name : names.get_array()) out << shown_text(name) << '\n';
 }
 
 int print_cluster_status(VerbContext& context, json::value& reply) {
     if (context.wants_json() || !reply.is_object()) return context.print_json(reply);
     const json::object& status = reply.get_object();
-    context.out << "Basics\n\nCluster name: " << cell_text(status.at("cluster_name")) << '\n';
+    context.out << "Basics\n\nCluster name: " << shown_text(status.at("cluster_name")) << '\n';
     print_names(context.out, "Disk Nodes", status.at("disk_nodes"));
     print_names(context.out, "Running Nodes", status.at("running_nodes"));
     context.out << "\nVersions\n\n";
     for (const auto& [node, version] : status.at("versions").as_object())
         context.out << std::string(node) << ": "
-                    << cell_text(version.as_object().at("rabbitmq_name")) << ' '
-                    << cell_text(version.as_object().at("rabbitmq_version")) << '\n';
+                    << shown_text(version.as_object().at("rabbitmq_name")) << ' '
+                    << shown_text(version.as_object().at("rabbitmq_version")) << " on Leveret "
+                    << shown_text(version.at("leveret_version")) << '\n';
     context.out << "\nMaintenance status\n\n";
     for (const auto& [node, state] : status.at("maintenance_status").as_object())
-        context.out << "Node: " << std::string(node) << ", status: " << cell_text(state) << '\n';
+        context.out << "Node: " << std::string(node) << ", status: " << shown_text(state) << '\n';
     context.out << "\nAlarms\n\n";
     const json::array& alarms = status.at("alarms").as_array();
     if (alarms.empty()) context.out << "(none)\n";
@@ -44,7 +45,7 @@ int print_cluster_status(VerbContext& context, json::value& reply) {
         context.out << (cell_text(alarm.as_object().at("resource")) == "memory"
                             ? "Memory alarm on node "
                             : "Free disk space alarm on node ")
-                    << cell_text(alarm.as_object().at("node")) << '\n';
+                    << shown_text(alarm.as_object().at("node")) << '\n';
     context.out << "\nNetwork Partitions\n\n(none)\n\nListeners\n\n";
     for (const auto& [node, listeners] : status.at("listeners").as_object())
         for (const json::value& row : listeners.as_array()) {
@@ -63,14 +64,14 @@ int print_cluster_status(VerbContext& context, json::value& reply) {
 int print_peers(VerbContext& context, json::array& names) {
     if (context.wants_json()) return context.print_json(names);
     if (names.empty()) context.out << "No peers discovered\n";
-    for (const json::value& name : names) context.out << cell_text(name) << '\n';
+    for (const json::value& name : names) context.out << shown_text(name) << '\n';
     return 0;
 }
 
 void warn_of_deleted_messages(VerbContext& context, const json::value& answer) {
     const json::object* const report = answer.if_object();
     if (const json::value* const lost = report ? report->if_contains("deleted_messages") : nullptr)
-        context.err << "Warning: this has deleted messages: " << cell_text(*lost) << '\n';
+        context.err << "Warning: this has deleted messages: " << shown_text(*lost) << '\n';
 }
 
 int print_member_change(VerbContext& context, json::value& reply) {
@@ -84,12 +85,8 @@ bool await_restart(VerbContext& context) {
     const json::value before = context.status["instance"];
     const auto limit = context.timeout(kDefaultTimeout);
     for (Milliseconds waited{0}; !limit || waited < *limit; waited += kLookInterval) {
-        Result<ControlClient> client = ControlClient::connect(context.options.data_dir);
-        if (client.has_value()) {
-            const auto status = client->ask("status", {}, kDefaultTimeout);
-            const json::object* const now = status.has_value() ? status->if_object() : nullptr;
-            if (now && now->contains("instance") && now->at("instance") != before) return true;
-        }
+        const auto status = context.client.ask("GET /ctl/status", {}, kDefaultTimeout);
+        if (status.has_value() && status->at("instance") != before) return true;
         ::poll(nullptr, 0, static_cast<int>(kLookInterval.count()));
     }
     return false;
@@ -128,13 +125,9 @@ void print_recovery(std::ostream& out, const json::object& report) {
 std::optional<ControlFailure> start_recovered(VerbContext& context) {
     if (!await_restart(context))
         return ControlFailure{"the broker has not restarted yet; see its log", kExitTimeout};
-    Result<ControlClient> client = ControlClient::connect(context.options.data_dir);
-    if (client.has_error()) return ControlFailure{client.error().message, kExitUnavailable};
-    for (const char* const verb : {"start_app", "await_startup"}) {
-        const auto answer = client->ask(verb, {}, context.timeout(kDefaultTimeout));
-        if (answer.has_error()) return answer.error();
-    }
-    return std::nullopt;
+    if (const auto started = context.ask("PUT /ctl/app"); started.has_error())
+        return started.error();
+    return await_startup(context.client, context.options.timeout.value_or(kDefaultTimeout));
 }
 
 int run_recover_cluster(VerbContext& context) {
@@ -151,9 +144,9 @@ int run_recover_cluster(VerbContext& context) {
         const auto backup = std::filesystem::current_path() / context.options.given.at("from");
         args["backup"] = backup.lexically_normal().string();
     }
-    // An earlier version would ignore the argument, and recover from the node's own data.
+
     const auto report = context.ask(
-        from_backup ? "restore_cluster" : "recover_cluster",
+        from_backup ? "POST /ctl/cluster/restore" : "POST /ctl/cluster/recover",
         args,
         from_backup ? kNoTimeout : kDefaultTimeout);
     if (report.has_error()) return complain(context, report.error());
@@ -172,22 +165,17 @@ int run_recover_cluster(VerbContext& context) {
 }
 
 int run_join_cluster(VerbContext& context) {
-    const json::object args{{"node", context.options.args.front()}};
-    const auto timeout = context.timeout(kDefaultTimeout);
-    auto answer = context.client.ask("join_cluster", args, timeout);
+    auto answer = request_of(context);
     if (answer.has_value() && answer->is_object() && answer->get_object().contains("reset_first")) {
         context.banner(
             "The node is alone and has no queues. It is reset, and takes the users and "
             "definitions of the cluster.");
-        if (const auto reset = context.client.ask("reset", {}, timeout); reset.has_error())
+        if (const auto reset = context.ask("POST /ctl/reset"); reset.has_error())
             return complain(context, reset.error());
         if (!await_restart(context))
             return complain(
                 context, {"the broker has not restarted after its reset", kExitTimeout});
-        Result<ControlClient> client = ControlClient::connect(context.options.data_dir);
-        if (client.has_error())
-            return complain(context, {client.error().message, kExitUnavailable});
-        answer = client->ask("join_cluster", args, timeout);
+        answer = request_of(context);
     }
     if (answer.has_error()) return complain(context, answer.error());
     return print_member_change(context, *answer);
@@ -201,38 +189,52 @@ std::optional<ArgumentFault> check_join(const CtlOptions& options) {
     return std::nullopt;
 }
 
+std::optional<ArgumentFault> check_forget(const CtlOptions& options) {
+    if (!options.has("offline")) return std::nullopt;
+    return ArgumentFault{
+        "A member is removed only by a majority that runs. Without one, use recover_cluster."};
+}
+
 constexpr CtlVerb kClusterVerbs[] = {
     {{"cluster_status"},
      {VerbGroup::cluster, "Displays the nodes of the cluster"},
      "Cluster status of node {node} ...",
-     {.print = print_cluster_status, .app = App::any}},
+     {.route = "GET /ctl/cluster", .print = print_cluster_status, .app = App::any}},
     {{"discover_peers"},
      {VerbGroup::cluster, "Performs peer discovery and lists discovered nodes, if any"},
      "Discovering peers nodes ...",
-     {.print_list = print_peers, .app = App::any}},
-    {{"forget_cluster_node", "<existing_cluster_member_node>", 1, 1},
+     {.route = "GET /ctl/cluster/peers", .print_list = print_peers, .app = App::any}},
+    {{"forget_cluster_node", "<existing_cluster_member_node>", 1, 1, "offline"},
      {VerbGroup::cluster, "Removes a node from the cluster", "rabbit@mq3"},
      "Removing node {0} from the cluster",
-     {.sends = "node", .print = print_member_change, .bare_errors = kOwnHeading}},
+     {.route = "DELETE /ctl/cluster/members/{0}",
+      .print = print_member_change,
+      .check = check_forget,
+      .bare_errors = kOwnHeading}},
     {{"forget_cluster", "<cluster_id>", 1, 1},
      {VerbGroup::cluster,
       "Declares a cluster permanently lost, so that new nodes stop waiting for it",
       "7c9e6679f1a04b52"},
      "Declaring cluster {0} dead ...",
-     {.sends = "node", .print = print_member_change, .app = App::any, .bare_errors = kOwnHeading}},
+     {.route = "DELETE /ctl/cluster/marks/{0}",
+      .print = print_member_change,
+      .app = App::any,
+      .bare_errors = kOwnHeading}},
     {{"join_cluster", "[--disc] <existing_cluster_member>", 1, 1, "disc ram"},
      {VerbGroup::cluster,
       "Adds this node to the cluster of another; run stop_app first",
       "rabbit@mq1"},
      "Clustering node {node} with {0}",
-     {.run = run_join_cluster,
+     {.route = "POST /ctl/cluster/join/{0}",
+      .run = run_join_cluster,
       .check = check_join,
       .app = App::stopped,
       .bare_errors = kOwnHeading}},
     {{"leave_cluster", "[--give-up-messages]", 0, 0, "give-up-messages"},
      {VerbGroup::cluster, "Removes this node from its cluster; it then accepts no clients"},
      "Node {node} leaves its cluster ...",
-     {.sends = "--give-up-messages",
+     {.route = "POST /ctl/cluster/leave",
+      .sends = "--give-up-messages",
       .print = print_member_change,
       .app = App::any,
       .bare_errors = kOwnHeading}},
@@ -245,11 +247,17 @@ constexpr CtlVerb kClusterVerbs[] = {
     {{"reset"},
      {VerbGroup::cluster, "Leaves the cluster and deletes this node's data; run stop_app first"},
      "Resetting node {node} ...",
-     {.print = await_reset, .app = App::stopped, .bare_errors = kOwnHeading}},
+     {.route = "POST /ctl/reset",
+      .print = await_reset,
+      .app = App::stopped,
+      .bare_errors = kOwnHeading}},
     {{"force_reset"},
      {VerbGroup::cluster, "Deletes this node's data even if it cannot leave its cluster"},
      "Forcefully resetting node {node} ...",
-     {.print = await_reset, .app = App::stopped, .bare_errors = kOwnHeading}},
+     {.route = "POST /ctl/reset/forced",
+      .print = await_reset,
+      .app = App::stopped,
+      .bare_errors = kOwnHeading}},
 };
 
 }  // namespace

@@ -1,7 +1,11 @@
 #include "broker/ctl/control_client.h"
 
 #include "broker/core/api/nested_json.h"
+#include "broker/ctl/exit_codes.h"
 #include "protocol/base/assert.h"
+#include "protocol/base/json_fields.h"
+#include "protocol/base/retry_later.h"
+#include "protocol/http/response_reader.h"
 
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
@@ -10,7 +14,9 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include <array>
 #include <cerrno>
+#include <climits>
 #include <cstring>
 
 namespace lvt::broker {
@@ -18,9 +24,7 @@ namespace {
 
 namespace json = boost::json;
 
-constexpr int kUnavailable = 69;
-constexpr int kSoftware = 70;
-constexpr int kTimedOut = 75;
+constexpr int kGoneCheckMs = 20;
 constexpr std::size_t kAnswerBytesMax = std::size_t{256} << 20;
 
 /// Counts down over several waits.
@@ -33,7 +37,7 @@ public:
     int left_ms() const {
         if (!end_) return -1;
         const Milliseconds left = *end_ - SystemClock{}.now().monotonic;
-        return static_cast<int>(std::max<std::int64_t>(0, left.count()));
+        return static_cast<int>(std::clamp<std::int64_t>(left.count(), 0, INT_MAX));
     }
 
 private:
@@ -41,9 +45,9 @@ private:
 };
 
 /// False when the deadline has passed.
-bool readable(int fd, const Deadline& deadline) {
+bool is_ready(int fd, short event, const Deadline& deadline) {
     for (;;) {
-        pollfd wait{fd, POLLIN, 0};
+        pollfd wait{fd, event, 0};
         const int ready = ::poll(&wait, 1, deadline.left_ms());
         if (ready > 0) return true;
         if (ready == 0) return false;
@@ -51,87 +55,98 @@ bool readable(int fd, const Deadline& deadline) {
     }
 }
 
-bool send_all(int fd, std::string_view bytes) {
-    while (!bytes.empty()) {
-        const ssize_t sent = ::send(fd, bytes.data(), bytes.size(), MSG_NOSIGNAL);
-        if (sent < 0 && errno == EINTR) continue;
-        if (sent <= 0) return false;
-        bytes.remove_prefix(static_cast<std::size_t>(sent));
+/// A server that rejects a request may not read all of it, so a failure shows in the response.
+void send_all(int fd, std::string_view bytes, const Deadline& deadline) {
+    while (!bytes.empty() && is_ready(fd, POLLOUT, deadline)) {
+        const ssize_t sent = ::send(fd, bytes.data(), bytes.size(), MSG_NOSIGNAL | MSG_DONTWAIT);
+        if (sent < 0 && !can_retry_later(errno)) return;
+        if (sent > 0) bytes.remove_prefix(static_cast<std::size_t>(sent));
     }
-    return true;
 }
 
-boost::system::result<json::value, ControlFailure> value_of(std::string_view line) {
-    json::value answer = parse_nested_json(line);
-    json::object* const object = answer.if_object();
-    if (!object) return ControlFailure{"the broker's reply is malformed", kSoftware};
-    if (const json::value* text = object->if_contains("error")) {
-        const json::value* const code = object->if_contains("code");
-        return ControlFailure{
-            text->is_string() ? std::string{text->get_string()} : json::serialize(*text),
-            code && code->is_int64() ? static_cast<int>(code->get_int64()) : kSoftware};
-    }
-    return json::value((*object)["ok"]);  // braces would make it an array
-}
-
-ControlFailure timed_out(const std::string& verb, Milliseconds timeout) {
-    return {
-        fmt::format("operation {} timed out. Timeout value used: {}", verb, timeout.count()),
-        kTimedOut};
+/// Returns the exit code that rabbitmqctl has for this kind of failure.
+int exit_code_of(unsigned status) {
+    if (status == 400 || status == 401 || status == 412) return kExitData;
+    if (status == 409) return kExitUsage;
+    return status == 500 ? kExitSoftware : kExitUnavailable;
 }
 
 }  // namespace
 
-ControlClient::ControlClient(OwnedFd socket, OwnedFd process)
-    : socket_(std::move(socket)), process_(std::move(process)) {}
+boost::system::result<http::Response, ControlFailure> exchange_http(
+    int socket, std::string_view method, const http::Request& request,
+    std::optional<Milliseconds> timeout) {
+    const Deadline deadline{timeout};
+    const ControlFailure timed_out{"the broker has not replied in time", kExitTimeout};
+    if (deadline.left_ms() == 0) return timed_out;
+    std::string text = fmt::format(
+        "{} {} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: {}\r\n",
+        method,
+        request.target,
+        request.body.size());
+    for (const auto& [name, value] : request.headers)
+        text += fmt::format("{}: {}\r\n", name, value);
+    send_all(socket, text.append("\r\n").append(request.body), deadline);
+    text.clear();
+    std::array<char, 65536> buffer{};
+    while (text.size() <= kAnswerBytesMax) {
+        if (!is_ready(socket, POLLIN, deadline)) return timed_out;
+        const ssize_t size = ::recv(socket, buffer.data(), buffer.size(), 0);
+        if (size == 0 || (size < 0 && errno != EINTR)) break;
+        if (size > 0) text.append(buffer.data(), static_cast<std::size_t>(size));
+    }
+    if (auto response = http::read_response(text, request.verb)) return std::move(*response);
+    return ControlFailure{"the broker has closed the connection", kExitUnavailable};
+}
 
-Result<ControlClient> ControlClient::connect(const std::filesystem::path& data_dir) {
+Result<ControlClient> ControlClient::connect(
+    const std::filesystem::path& data_dir, std::string path_prefix) {
     Result<OwnedFd> socket = connect_control_socket(data_dir);
     if (socket.has_error()) return std::move(socket).error();
-    OwnedFd process;
+    ControlClient client;
+    client.data_dir_ = data_dir;
+    client.path_prefix_ = std::move(path_prefix);
     const Result<PeerProcess> peer = peer_process(socket->get());
     if (peer.has_value() && peer->pid > 0)
-        process = OwnedFd{static_cast<int>(::syscall(SYS_pidfd_open, peer->pid, 0))};
-    return ControlClient{std::move(*socket), std::move(process)};
+        client.process_ = OwnedFd{static_cast<int>(::syscall(SYS_pidfd_open, peer->pid, 0))};
+    return client;
 }
 
-boost::system::result<json::value, ControlFailure> ControlClient::ask(
-    const std::string& verb, const json::object& args, std::optional<Milliseconds> timeout) {
-    // No time at all: an answer that is there in the same moment does not count either.
-    if (timeout && timeout->count() <= 0) return timed_out(verb, *timeout);
-    const Deadline deadline{timeout};
-    const json::object request{{"verb", verb}, {"args", args}};
-    if (!send_all(socket_.get(), json::serialize(request) + "\n"))
-        return ControlFailure{"the broker has closed the connection", kUnavailable};
-    for (std::size_t searched = 0;;) {
-        const std::size_t end = input_.find('\n', searched);
-        if (end != std::string::npos) {
-            const std::string line = input_.substr(0, end);
-            input_.erase(0, end + 1);
-            return value_of(line);
-        }
-        searched = input_.size();
-        if (!readable(socket_.get(), deadline)) return timed_out(verb, *timeout);
-        char buffer[65536];
-        const ssize_t size = ::recv(socket_.get(), buffer, sizeof buffer, 0);
-        if (size < 0 && errno == EINTR) continue;
-        if (size <= 0 || input_.size() > kAnswerBytesMax)
-            return ControlFailure{"the broker has closed the connection", kUnavailable};
-        input_.append(buffer, static_cast<std::size_t>(size));
-    }
+ControlReply ControlClient::ask(
+    std::string_view route, const json::object& body, std::optional<Milliseconds> timeout) const {
+    return send(route, body.empty() ? "" : json::serialize(body), timeout);
 }
 
-bool ControlClient::wait_until_gone(std::optional<Milliseconds> timeout) {
+ControlReply ControlClient::send(
+    std::string_view route, std::string body, std::optional<Milliseconds> timeout) const {
+    const Result<OwnedFd> socket = connect_control_socket(data_dir_);
+    if (socket.has_error()) return ControlFailure{socket.error().message, kExitUnavailable};
+    const std::string_view method = route.substr(0, route.find(' '));
+    http::Request request;
+    request.target = fmt::format("{}/api{}", path_prefix_, route.substr(method.size() + 1));
+    // The router ignores one final slash. Without this one, an empty last name would select all.
+    request.target.insert(std::min(request.target.find('?'), request.target.size()), "/");
+    request.headers.emplace_back("Prefer", "return=representation");
+    request.body = std::move(body);
+    const auto response = exchange_http(socket->get(), method, request, timeout);
+    if (response.has_error()) return response.error();
+    json::value value = parse_nested_json(response->body);
+    if (response->status < 300) return value;
+    ControlFailure failure{string_field(value, "reason"), exit_code_of(response->status)};
+    failure.status = response->status;
+    failure.body = std::move(value);
+    return failure;
+}
+
+bool ControlClient::wait_until_gone(std::optional<Milliseconds> timeout) const {
     const Deadline deadline{timeout};
-    char buffer[4096];
-    for (;;) {
-        if (!readable(socket_.get(), deadline)) return false;
-        const ssize_t size = ::recv(socket_.get(), buffer, sizeof buffer, 0);
-        if (size < 0 && errno == EINTR) continue;
-        if (size <= 0) break;
-    }
     // A pidfd becomes readable when its process has ended.
-    return process_.get() < 0 || readable(process_.get(), deadline);
+    if (process_.get() >= 0) return is_ready(process_.get(), POLLIN, deadline);
+    while (connect_control_socket(data_dir_).has_value()) {
+        if (deadline.left_ms() == 0) return false;
+        ::poll(nullptr, 0, kGoneCheckMs);
+    }
+    return true;
 }
 
 void throw_exception_from_error(

@@ -1,8 +1,9 @@
-// ControlClient: asks a running broker over its control socket, one request at a time.
+// ControlClient sends requests to the HTTP API of a running broker, through its control socket.
 #pragma once
 
 #include "broker/ctl/control_socket.h"
 #include "protocol/base/clock.h"
+#include "protocol/http/message.h"
 
 #include <boost/json/object.hpp>
 #include <boost/json/value.hpp>
@@ -23,26 +24,45 @@ struct ControlFailure {
 
     std::string message;
     int exit_code = 70;
+    /// These are the status and the body of the response. The status is 0 if none has come.
+    unsigned status = 0;
+    boost::json::value body;
 };
+
+using ControlReply = boost::system::result<boost::json::value, ControlFailure>;
+
+/// Sends one request, and reads the response until the server closes the socket. Without a timeout,
+/// it waits as long as that takes.
+[[nodiscard]] boost::system::result<http::Response, ControlFailure> exchange_http(
+    int socket, std::string_view method, const http::Request& request,
+    std::optional<Milliseconds> timeout);
 
 class ControlClient {
 public:
-    [[nodiscard]] static Result<ControlClient> connect(const std::filesystem::path& data_dir);
+    /// Fails unless a broker listens. `path_prefix` precedes /api in every request.
+    [[nodiscard]] static Result<ControlClient> connect(
+        const std::filesystem::path& data_dir, std::string path_prefix = {});
 
-    /// `timeout` is for the whole answer; nothing = as long as it takes.
-    [[nodiscard]] boost::system::result<boost::json::value, ControlFailure> ask(
-        const std::string& verb, const boost::json::object& args,
-        std::optional<Milliseconds> timeout);
+    /// `route` is a method and a path below /api, such as "GET /users". Every request has its own
+    /// connection, so the client outlasts a restart of the broker.
+    [[nodiscard]] ControlReply ask(
+        std::string_view route, const boost::json::object& body,
+        std::optional<Milliseconds> timeout) const;
+    /// Works like ask(), for a body that is JSON text already.
+    [[nodiscard]] ControlReply send(
+        std::string_view route, std::string body, std::optional<Milliseconds> timeout) const;
 
-    /// Waits until the broker has closed the connection and its process is gone. False when `timeout` has passed.
-    [[nodiscard]] bool wait_until_gone(std::optional<Milliseconds> timeout);
+    /// Waits until the broker's process has exited, or, if that is not visible from here, until its
+    /// socket is closed. Returns false after the timeout.
+    [[nodiscard]] bool wait_until_gone(std::optional<Milliseconds> timeout) const;
 
 private:
-    ControlClient(OwnedFd socket, OwnedFd process);
+    ControlClient() = default;
 
-    OwnedFd socket_;
-    OwnedFd process_;  // a pidfd; -1 where the system has none
-    std::string input_;
+    std::filesystem::path data_dir_;
+    std::string path_prefix_;
+    /// This is a pidfd, or -1 if the system offers none.
+    OwnedFd process_;
 };
 
 /// boost::system::result needs it; reading a value that is not there is our own mistake.

@@ -6,6 +6,7 @@
 #include "broker/config/load/plugins.h"
 #include "broker/ctl/verb_options.h"
 #include "protocol/base/parse_number.h"
+#include "protocol/base/split.h"
 
 #include <CLI/CLI.hpp>
 
@@ -103,8 +104,12 @@ void note_given(
     options.vhost_given = app.count("--vhost") > 0;
     for (const auto& [name, value] : values)
         if (app.count("--" + name) > 0) options.given[name] = value;
-    for (const auto& [name, on] : flags)
+    for (const auto& [name, on] : flags) {
         if (on) options.given[name];
+        // --NAME=false means --no-NAME.
+        if (!on && app.count("--" + name) > 0 && flags.contains("no-" + name))
+            options.given["no-" + name];
+    }
 }
 
 Result<Formatter> formatter_of(const std::string& name) {
@@ -138,11 +143,29 @@ void take_configuration(const std::string& data_dir, const std::string& node, Ct
             complete_node_name(node.empty() ? "rabbit" : node, sources.machine.host_name);
 }
 
-}  // namespace
+/// Adds the options of all verbs. Of two with the same letter, the earlier one gets it.
+void add_verb_options(
+    CLI::App& app, const std::vector<VerbOption>& options,
+    std::map<std::string, std::string>& values, std::map<std::string, bool>& flags) {
+    for (const VerbOption& option : options) {
+        std::string spellings;
+        for (const std::string_view one : split(option.flags, ','))
+            if (!app.get_option_no_throw(std::string(one))) spellings.append(one).append(",");
+        if (spellings.empty()) continue;
+        spellings.pop_back();
+        if (option.takes_value)
+            app.add_option(spellings, values[option.name]);
+        else
+            app.add_flag(spellings, flags[option.name]);
+    }
+}
 
-Result<CtlOptions> parse_ctl_options(int argc, const char* const* argv) {
+/// `data_dir` and `node` get the values of those options.
+Result<CtlOptions> parse_with(
+    int argc, const char* const* argv, std::vector<VerbOption> preferred, std::string& data_dir,
+    std::string& node) {
     CtlOptions options;
-    std::string data_dir, node, timeout, formatter = "table", ignored;
+    std::string timeout, formatter = "table", ignored;
     std::vector<std::string> words;
     bool flag = false;
     bool no_headers = false;
@@ -160,17 +183,14 @@ Result<CtlOptions> parse_ctl_options(int argc, const char* const* argv) {
     app.add_flag("--no-table-headers", no_headers);
     std::map<std::string, std::string> values;
     std::map<std::string, bool> flags;
-    for (const VerbOption& option : options_of_program(argv[0])) {
-        if (option.takes_value)
-            app.add_option(option.flags, values[option.name]);
-        else
-            app.add_flag(option.flags, flags[option.name]);
-    }
+    std::ranges::copy(options_of_program(argv[0]), std::back_inserter(preferred));
+    add_verb_options(app, preferred, values, flags);
     app.add_flag("--dry-run", options.dry_run);
-    // These three configure Erlang's tools and its distribution, so they have nothing to change.
-    app.add_flag("-l,--longnames", flag);
-    app.add_option("--erlang-cookie", ignored);
-    app.add_option("--script-name", ignored);
+    // These configure Erlang's tools and its distribution, so they have nothing to change.
+    app.add_flag("-l,--longnames,--print-stacktrace,--table-headers", flag);
+    for (const char* const name :
+         {"--erlang-cookie", "--script-name", "--rabbitmq-home", "--plugins-dir"})
+        app.add_option(name, ignored);
     app.add_option("words", words);
     app.allow_extras();
     LVT_TRY(parse_masked(app, argc, argv));
@@ -198,7 +218,20 @@ Result<CtlOptions> parse_ctl_options(int argc, const char* const* argv) {
         options.timeout = timeout_of(timeout);
         if (!options.timeout) options.invalid.emplace_back("-t", timeout);
     }
-    take_configuration(data_dir, node, options);
+    return options;
+}
+
+}  // namespace
+
+Result<CtlOptions> parse_ctl_options(
+    int argc, const char* const* argv,
+    std::vector<VerbOption> (*options_of_verb)(std::string_view)) {
+    std::string data_dir;
+    std::string node;
+    Result<CtlOptions> options = parse_with(argc, argv, {}, data_dir, node);
+    if (options.has_value() && options->program != "rabbitmq-plugins")
+        options = parse_with(argc, argv, options_of_verb(options->verb), data_dir, node);
+    if (options.has_value()) take_configuration(data_dir, node, *options);
     return options;
 }
 

@@ -1,6 +1,7 @@
 // The command line of `leveret ctl`: rabbitmqctl's options, before or behind the verb.
 #pragma once
 
+#include "broker/ctl/verb_options.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/result.h"
 
@@ -60,6 +61,9 @@ struct CtlOptions {
 };
 
 /// ErrorKind::invalid: what is wrong with the arguments.
-[[nodiscard]] Result<CtlOptions> parse_ctl_options(int argc, const char* const* argv);
+/// Several options share a letter, so `options_of_verb` says which of them a verb means.
+[[nodiscard]] Result<CtlOptions> parse_ctl_options(
+    int argc, const char* const* argv,
+    std::vector<VerbOption> (*options_of_verb)(std::string_view));
 
 }  // namespace lvt::broker

@@ -1,9 +1,16 @@
 #include "broker/ctl/ctl_output.h"
 
+#include "protocol/base/log_text.h"
+#include "protocol/base/parse_number.h"
+#include "protocol/base/text.h"
+#include "protocol/base/utf8.h"
+
 #include <boost/json/object.hpp>
 #include <boost/json/serialize.hpp>
+#include <fmt/format.h>
 
 #include <algorithm>
+#include <ranges>
 
 namespace lvt::broker {
 namespace {
@@ -89,8 +96,11 @@ std::string table_term(const json::value& table) {
            "]";
 }
 
+/// A spreadsheet takes a cell that begins with an operator for a formula, unless a quote precedes it.
 std::string csv_field(const std::string& text) {
-    std::string out = "\"";
+    const std::string_view start = trimmed(text);
+    const bool is_formula = start.find_first_of("=+-@") == 0 && !parse_number<std::int64_t>(start);
+    std::string out = is_formula ? "\"'" : "\"";
     for (const char c : text) {
         if (c == '"') out += '"';
         out += c;
@@ -118,7 +128,7 @@ void print_separated(
     };
     if (headers && !rows.empty()) print_line([](const std::string& column) { return column; });
     for (const json::value& row : rows)
-        print_line([&](const std::string& column) { return cell_text(field(row, column)); });
+        print_line([&](const std::string& column) { return shown_text(field(row, column)); });
 }
 
 }  // namespace
@@ -143,6 +153,38 @@ std::string cell_text(const json::value& value) {
     return out + "]";
 }
 
+std::string shown_text(const json::value& value) {
+    return log_text(cell_text(value), std::string::npos);
+}
+
+std::string shown_lines(std::string_view text) {
+    std::string out;
+    for (const auto line : std::views::split(text, '\n'))
+        out.append(log_text(std::string_view(line), std::string::npos)).append("\n");
+    if (!out.empty()) out.pop_back();
+    return out;
+}
+
+std::string shown_json(const json::value& value) {
+    const std::string text = json::serialize(value);
+    std::string out;
+    for (std::string_view rest = text; !rest.empty();) {
+        const std::size_t size = unicode_sequence_size(rest);
+        const std::string_view character = rest.substr(0, std::max<std::size_t>(size, 1));
+        rest.remove_prefix(character.size());
+        if (is_log_text(character)) {
+            out += character;
+            continue;
+        }
+        // No such character has more than three bytes.
+        unsigned code = static_cast<unsigned char>(character[0]) & (0xffU >> size);
+        for (const char byte : character.substr(1))
+            code = code << 6U | (static_cast<unsigned char>(byte) & 0x3fU);
+        out += fmt::format("\\u{:04x}", size == 0 ? 0xfffdU : code);
+    }
+    return out;
+}
+
 void print_rows(
     std::ostream& out, const json::array& rows, const std::vector<std::string>& columns,
     const CtlOptions& options) {
@@ -155,16 +197,16 @@ void print_rows(
     for (std::size_t i = 0; i < rows.size(); ++i) {
         json::object shown;
         for (const std::string& column : columns) shown[column] = field(rows[i], column);
-        out << (i > 0 ? "," : "") << json::serialize(shown) << '\n';
+        out << (i > 0 ? "," : "") << shown_json(shown) << '\n';
     }
     out << "]\n";
 }
 
 void print_message(std::ostream& out, const std::string& text, const CtlOptions& options) {
     if (options.formatter == Formatter::json)
-        out << json::serialize(json::object{{"message", text}}) << '\n';
+        out << shown_json(json::object{{"message", text}}) << '\n';
     else
-        out << text << '\n';
+        out << shown_lines(text) << '\n';
 }
 
 }  // namespace lvt::broker

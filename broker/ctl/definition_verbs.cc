@@ -2,6 +2,7 @@
 #include "broker/config/host/text_file.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
+#include "protocol/base/text.h"
 #include "protocol/base/text_encoding.h"
 #include "protocol/base/utf8.h"
 
@@ -27,7 +28,7 @@ constexpr std::size_t kImportBytesMax = 64 * 1024 * 1024;
 int run_export(VerbContext& context) {
     if (context.options.args.front() != "-")
         context.banner(context.expand("Exporting definitions in JSON to a file at \"{0}\" ..."));
-    return send_request(context, {{"args", json::array()}});
+    return send_request(context);
 }
 
 /// Only the owner may read the file afterwards, also if it has existed. A pipe or a device keeps its
@@ -50,7 +51,7 @@ bool write_private_file(const std::string& path, std::string_view text) {
 
 int write_export(VerbContext& context, json::value& definitions) {
     const std::string& path = context.options.args.front();
-    const std::string text = json::serialize(definitions);
+    const std::string text = shown_json(definitions);
     if (path == "-") {
         if (context.wants_json()) return context.print(text);
         context.out << text;
@@ -69,7 +70,7 @@ int print_import(VerbContext& context, json::value& reply) {
         return finish(context);
     }
     const json::array& warnings = reply.at("warnings").as_array();
-    for (const json::value& line : warnings) context.err << "Warning: " << cell_text(line) << '\n';
+    for (const json::value& line : warnings) context.err << "Warning: " << shown_text(line) << '\n';
     context.banner("Imported the definitions, except as the warnings say.");
     if (!context.wants_json()) return 0;
     return context.print_json({{"node", context.node}, {"result", "ok"}, {"warnings", warnings}});
@@ -94,9 +95,14 @@ int run_import(VerbContext& context) {
     }
     if (has_wide_characters(text) || !is_utf8(text))
         return complain(context, {fmt::format("{} {}", path, kNotUtf8), kExitData});
-    json::object args;
-    args["args"].emplace_array().emplace_back(text);
-    return send_request(context, std::move(args));
+    ControlReply reply = context.client.send(
+        "POST /definitions?vhost=" + percent_encoded(context.options.vhost),
+        std::move(text),
+        context.timeout(kDefaultTimeout));
+    if (reply.has_value()) return print_import(context, *reply);
+    ControlFailure failure = reply.error();
+    if (failure.status == 400) failure.exit_code = kExitUnavailable;
+    return complain(context, failure);
 }
 
 std::optional<ArgumentFault> check_definitions_format(const CtlOptions& options) {
@@ -133,7 +139,10 @@ constexpr CtlVerb kDefinitionVerbs[] = {
       "format"},
      {VerbGroup::data, "Exports definitions in JSON", "definitions.json"},
      "",
-     {.sends = "vhost", .print = write_export, .run = run_export, .check = check_export}},
+     {.route = "GET /definitions",
+      .print = write_export,
+      .run = run_export,
+      .check = check_export}},
     {{"import_definitions",
       "<file_path | \"-\"> [--format json] [--skip-if-unchanged] [--timeout <timeout>]",
       0,
@@ -141,7 +150,7 @@ constexpr CtlVerb kDefinitionVerbs[] = {
       "format skip-if-unchanged"},
      {VerbGroup::data, "Imports definitions in JSON from a file", "-"},
      "",
-     {.sends = "vhost", .print = print_import, .run = run_import, .check = check_import}},
+     {.run = run_import, .check = check_import}},
 };
 
 }  // namespace

@@ -1,9 +1,12 @@
 // The verbs of rabbitmq-diagnostics that show the log, memory, message sizes and start-up state.
 #include "broker/ctl/boxed_table.h"
 #include "broker/ctl/ctl_output.h"
+#include "broker/ctl/node_status.h"
 #include "broker/ctl/verb.h"
+#include "protocol/base/json_fields.h"
 #include "protocol/base/text.h"
 
+#include <fmt/chrono.h>
 #include <fmt/format.h>
 #include <poll.h>
 
@@ -22,54 +25,55 @@ std::optional<ArgumentFault> check_log_options(const CtlOptions& options) {
     return check_counts(options, "number duration");
 }
 
+/// Returns the lines of a reply as the console shows them.
+json::array console_lines(const json::value& log) {
+    json::array lines;
+    for (const json::value& line : array_field(log, "lines")) {
+        const std::uint64_t time_ms = count_field(line, "time");
+        lines.emplace_back(fmt::format(
+            "{:%Y-%m-%d %H:%M:%S}.{:03}000+00:00 [{}] {}",
+            fmt::gmtime(static_cast<std::time_t>(time_ms / 1000)),
+            time_ms % 1000,
+            string_field(line, "level"),
+            string_field(line, "text")));
+    }
+    return lines;
+}
+
 int run_log_tail(VerbContext& context) {
     const auto count = count_option(context.options, "number", kLogLinesShown);
     context.banner(fmt::format("Last {} log lines on node {} ...", count, context.node));
-    return send_request(context, {{"count", count}});
-}
-
-int print_log_tail(VerbContext& context, json::value& tail) {
-    if (context.wants_json()) return context.print_result(tail.at("lines"));
-    for (const json::value& line : tail.at("lines").as_array())
-        context.out << cell_text(line) << '\n';
+    const ControlReply log = request_of(context);
+    if (log.has_error()) return complain(context, log.error());
+    json::array lines = console_lines(*log);
+    lines.erase(lines.begin(), lines.end() - std::min<std::int64_t>(count, std::ssize(lines)));
+    if (context.wants_json()) return context.print_result(lines);
+    for (const json::value& line : lines) context.out << shown_text(line) << '\n';
     return 0;
 }
 
 int run_log_tail_stream(VerbContext& context) {
     const bool ends = context.options.has("duration");
     std::int64_t left_ms = count_option(context.options, "duration") * 1000;
-    for (json::object args{{"count", 0}};; left_ms -= kLogPollMs) {
-        const auto tail = context.client.ask("log_tail", args, kDefaultTimeout);
-        if (tail.has_error()) return complain(context, tail.error());
-        for (const json::value& line : tail->at("lines").as_array())
-            context.out << cell_text(line) << '\n';
+    const std::string route = fmt::format("GET /nodes/{}/log", percent_encoded(context.node));
+    ControlReply log = context.client.ask(route, {}, kDefaultTimeout);
+    for (; log.has_value(); left_ms -= kLogPollMs) {
         if (!context.out.flush() || (ends && left_ms <= 0)) return 0;
-        args = json::object{{"after", tail->at("end")}};
         ::poll(nullptr, 0, kLogPollMs);
+        log = context.client.ask(
+            fmt::format("{}?after={}", route, count_field(*log, "position")), {}, kDefaultTimeout);
+        if (log.has_error()) break;
+        for (const json::value& line : console_lines(*log)) context.out << shown_text(line) << '\n';
     }
+    return complain(context, log.error());
 }
 
 int run_log_location(VerbContext& context) {
     return context.print(cell_text(context.status["log_location"]));
 }
 
-/// Returns the unit's size in bytes, or 0 if there is no such unit.
-double memory_unit(const std::string& name) {
-    if (name == "bytes") return 1;
-    if (name == "mb" || name == "megabytes") return 1e6;
-    return name == "gb" || name == "gigabytes" ? 1e9 : 0;
-}
-
-std::string memory_unit_name(const CtlOptions& options) {
-    return lower_case(options.value_or("unit", "gb"));
-}
-
-std::optional<ArgumentFault> check_memory_unit(const CtlOptions& options) {
-    if (memory_unit(memory_unit_name(options)) > 0) return std::nullopt;
-    return ArgumentFault{"The unit is not supported. Use one of: bytes, mb, gb"};
-}
-
-int print_memory(VerbContext& context, json::value& reply) {
+int print_memory(VerbContext& context, json::value& report) {
+    const json::value& reply = report.at("memory");
     if (context.wants_json()) return context.print_result(reply);
     std::vector<std::pair<double, std::string>> parts;
     for (const auto& [name, bytes] : reply.as_object())
@@ -110,22 +114,26 @@ int report_check(VerbContext& context, bool passed, const std::string& text) {
     return 0;
 }
 
-int print_target_size(VerbContext& context, json::value& size) {
-    const bool reached = size.at("reached").as_bool();
+int run_target_size(VerbContext& context) {
+    const ControlReply size = health_check(context, "reached-target-cluster-size");
+    if (size.has_error()) return complain(context, size.error());
+    const bool reached = has_passed(*size);
     return report_check(
         context,
         reached,
         fmt::format(
             "Target cluster size {}: {} of {} nodes are online",
             reached ? "has been reached" : "not reached",
-            cell_text(size.at("online")),
-            cell_text(size.at("target"))));
+            cell_text(size->at("online")),
+            cell_text(size->at("target"))));
 }
 
 template <bool WithData>
 int run_metadata_store_check(VerbContext& context) {
-    const bool passed = context.status["metadata_initialized"] == true &&
-                        (!WithData || context.status["vhosts"] != 0);
+    const ControlReply report = health_check(
+        context, WithData ? "metadata-store/initialized/with-data" : "metadata-store/initialized");
+    if (report.has_error()) return complain(context, report.error());
+    const bool passed = has_passed(*report);
     return report_check(
         context,
         passed,
@@ -146,23 +154,26 @@ constexpr CtlVerb kDiagnosticVerbs[] = {
     {{"log_tail", "[--number|-N <number>]", 0, 0, "number"},
      {VerbGroup::basics, "Prints the last lines of the log", "--number 100"},
      "",
-     {.print = print_log_tail, .run = run_log_tail, .check = check_log_options, .app = App::any}},
+     {.route = "GET /nodes/{node}/log",
+      .run = run_log_tail,
+      .check = check_log_options,
+      .app = App::any}},
     {{"log_tail_stream", "[--duration|-d <seconds>]", 0, 0, "duration"},
      {VerbGroup::basics, "Prints new lines of the log as they are written", "--duration 60"},
      "Streaming logs from node {node} ...",
      {.run = run_log_tail_stream, .check = check_log_options, .app = App::any}},
-    {{"log_location"},
+    {{"log_location", "[--all]", 0, 0, "all"},
      {VerbGroup::basics, "Shows where the log is written"},
      "Log file location(s) on node {node} ...",
      {.run = run_log_location, .app = App::any}},
     {{"memory_breakdown", "[--unit <bytes | mb | gb>]", 0, 0, "unit"},
      {VerbGroup::basics, "Shows what the node uses its memory for", "--unit mb"},
      "Reporting memory breakdown on node {node}...",
-     {.print = print_memory, .check = check_memory_unit}},
+     {.route = "GET /nodes/{node}/memory", .print = print_memory, .check = check_memory_unit}},
     {{"message_size_stats"},
      {VerbGroup::basics, "Shows how large the messages are that the cluster has received"},
      "Gathering message size statistics ...",
-     {.print_list = print_message_sizes}},
+     {.route = "GET /ctl/message-sizes", .print_list = print_message_sizes}},
     {{"certificates"},
      {VerbGroup::basics, "Lists the server certificates"},
      "Certificates of node {node} ...",
@@ -171,7 +182,7 @@ constexpr CtlVerb kDiagnosticVerbs[] = {
      {VerbGroup::checks,
       "Fails if fewer nodes run than cluster_formation.target_cluster_size_hint"},
      "Checking if node {node} has reached the target cluster size ...",
-     {.request = "cluster_size", .print = print_target_size}},
+     {.run = run_target_size}},
     {{"check_if_metadata_store_is_initialized"},
      {VerbGroup::checks, "Fails until the node has the definitions of its cluster"},
      "Checking if the metadata store on node {node} is initialized ...",

@@ -7,6 +7,7 @@
 #include "broker/ctl/verb.h"
 #include "broker/links/drain/queue_move.h"
 #include "broker/links/transfer/boot_id.h"
+#include "protocol/base/text.h"
 
 #include <fmt/format.h>
 #include <poll.h>
@@ -60,7 +61,7 @@ public:
         : out_(out), wanted_(wanted), terminal_(::isatty(STDERR_FILENO) == 1), clock_(clock) {}
 
     void begin(const std::string& queue) {
-        queue_ = queue;
+        queue_ = shown_lines(queue);
         begun_at_ = shown_at_ = clock_.now().monotonic;
     }
     void show(const MoveCounts& counts) {
@@ -114,9 +115,11 @@ std::string fault_of_queue(const json::object& row) {
 boost::system::result<std::vector<QueueHere>, ControlFailure> queues_here(
     VerbContext& context, const std::string& vhost, const Regex& pattern) {
     const json::object args{
-        {"vhost", vhost},
         {"columns", json::array{"name", "exclusive", "auto_delete", "arguments"}}};
-    const auto rows = context.client.ask("list_queues", args, kDefaultTimeout);
+    const auto rows = context.client.ask(
+        "POST /ctl/list/queues/" + percent_encoded(vhost), args, kDefaultTimeout);
+    if (rows.has_error() && rows.error().status == 404)
+        return ControlFailure{fmt::format("Virtual host '{}' does not exist", vhost), kExitData};
     if (rows.has_error()) return rows.error();
     std::vector<QueueHere> out;
     if (!rows->is_array()) return out;
@@ -178,7 +181,7 @@ public:
                 context_.err << fmt::format(
                     "Error:\n{}\nWhat was not confirmed here is still in the old broker. Run the "
                     "same command again to continue.\n",
-                    outcome.error().message);
+                    shown_lines(outcome.error().message));
                 print();
                 return kExitUnavailable;
             }
@@ -241,7 +244,7 @@ private:
     }
     void note(const std::string& queue, const std::string& text) {
         progress_.end_line();
-        context_.err << fmt::format("queue '{}': {}\n", queue, text);
+        context_.err << shown_lines(fmt::format("queue '{}': {}\n", queue, text));
     }
     void print() {
         progress_.end_line();
@@ -263,7 +266,7 @@ private:
 std::optional<ControlFailure> await_end_of_last(VerbContext& context, const std::string& user) {
     while (caught_signal == 0) {
         const auto rows = context.client.ask(
-            "list_connections", {{"columns", json::array{"user"}}}, kDefaultTimeout);
+            "POST /ctl/list/connections", {{"columns", json::array{"user"}}}, kDefaultTimeout);
         if (rows.has_error()) return rows.error();
         const json::array none;
         const json::array& all = rows->is_array() ? rows->get_array() : none;

@@ -2,6 +2,8 @@
 #include "broker/config/syntax/erlang_parser.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
+#include "protocol/base/json_fields.h"
+#include "protocol/base/text.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -46,7 +48,7 @@ std::string node_atom(const std::string& name) {
 
 EvalResult eval_login(VerbContext& context, const std::string& user, const std::string& password) {
     const auto answer = context.ask(
-        "authenticate_user", {{"args", json::array{json::value(user), json::value(password)}}});
+        fmt::format("POST /ctl/users/{}/login", percent_encoded(user)), {{"password", password}});
     // Puppet looks for the word "refused", so the answers leave out the name of the user.
     if (answer.has_value()) return std::string("{ok,{user,[{rabbit_auth_backend_internal,none}]}}");
     if (answer.error().exit_code != kExitData) return answer.error();
@@ -55,7 +57,7 @@ EvalResult eval_login(VerbContext& context, const std::string& user, const std::
 
 /// `key` names a list of nodes in cluster_status. `others` leaves this node out.
 EvalResult eval_nodes(VerbContext& context, const char* key, bool others = false) {
-    const auto status = context.ask("cluster_status");
+    const auto status = context.ask("GET /ctl/cluster");
     if (status.has_error()) return status.error();
     std::vector<std::string> names;
     for (const json::value& name : status->at(key).as_array())
@@ -64,9 +66,32 @@ EvalResult eval_nodes(VerbContext& context, const char* key, bool others = false
 }
 
 EvalResult eval_cluster_size(VerbContext& context) {
-    const auto size = context.ask("cluster_size");
+    const auto size = health_check(context, "reached-target-cluster-size");
     if (size.has_error()) return size.error();
-    return cell_text(size->at("reached"));
+    return fmt::to_string(has_passed(*size));
+}
+
+std::string alarm_term(const json::value& alarm) {
+    return fmt::format(
+        "{{resource_limit,{},{}}}",
+        string_field(alarm, "resource"),
+        node_atom(string_field(alarm, "node")));
+}
+
+std::string listener_term(const json::value& listener) {
+    return fmt::format(
+        "{{listener,{},{},\"{}\",{}}}",
+        node_atom(string_field(listener, "node")),
+        node_atom(string_field(listener, "protocol")),
+        string_field(listener, "interface"),
+        count_field(listener, "port"));
+}
+
+EvalResult eval_list(
+    const json::object& status, std::string_view key, std::string (*term_of)(const json::value&)) {
+    std::vector<std::string> terms;
+    for (const json::value& row : array_field(status, key)) terms.push_back(term_of(row));
+    return fmt::format("[{}]", fmt::join(terms, ","));
 }
 
 /// Returns nothing if the call is none of the known ones.
@@ -95,9 +120,16 @@ std::optional<EvalResult> evaluate_call(VerbContext& context, const ErlangTerm& 
             "rabbit_nodes:all()",
             "rabbit_mnesia:cluster_nodes(all)"}))
         return eval_nodes(context, "disk_nodes");
-    if (is({"rabbit:is_running()", "rabbit:is_booted()", "rabbit_nodes:is_running(node(),rabbit)"}))
+    if (is({"rabbit:is_running()",
+            "rabbit:is_booted()",
+            "rabbit:is_running(node())",
+            "rabbit:is_booted(node())",
+            "rabbit_nodes:is_running(node(),rabbit)"}))
         return fmt::format(
             "{}", status["app_running"] == json::value(true) && status["booting"] != true);
+    if (is({"rabbit:alarms()"})) return eval_list(status, "node_alarms", alarm_term);
+    if (is({"rabbit_networking:active_listeners()"}))
+        return eval_list(status, "listeners", listener_term);
     if (is({"os:getpid()"})) return fmt::format("\"{}\"", cell_text(status["pid"]));
     if (is({"rabbit_mnesia:dir()", "rabbit:data_dir()"}))
         return fmt::format("\"{}\"", cell_text(status["data_dir"]));
@@ -105,19 +137,81 @@ std::optional<EvalResult> evaluate_call(VerbContext& context, const ErlangTerm& 
     return std::nullopt;
 }
 
+ControlFailure no_erlang() {
+    return {"eval is not supported: the broker has no Erlang runtime", kExitUnavailable};
+}
+
+/// Evaluates a known call, an atom, or a list or tuple of these. Equal values have the same text.
+EvalResult evaluate_term(VerbContext& context, const ErlangTerm& term) {
+    if (is_call(term)) return evaluate_call(context, term).value_or(no_erlang());
+    if (term.kind == ErlangTerm::Kind::atom) return node_atom(term.text);
+    if (term.is_scalar()) return no_erlang();
+    std::vector<std::string> items;
+    for (const ErlangTerm& item : term.items) {
+        EvalResult value = evaluate_term(context, item);
+        if (value.has_error()) return value;
+        items.push_back(std::move(*value));
+    }
+    const std::string text = fmt::to_string(fmt::join(items, ","));
+    return term.kind == ErlangTerm::Kind::list ? "[" + text + "]" : "{" + text + "}";
+}
+
+/// Finds `word` outside of all quotes and brackets.
+std::size_t find_operator(std::string_view text, std::string_view word) {
+    int depth = 0;
+    char quote = 0;
+    for (std::size_t at = 0; at < text.size(); ++at) {
+        const char one = text[at];
+        if (quote != 0) {
+            if (one == '\\') ++at;
+            if (one == quote) quote = 0;
+        } else if (depth == 0 && text.substr(at).starts_with(word)) {
+            return at;
+        } else if (one == '"' || one == '\'') {
+            quote = one;
+        } else {
+            depth += std::string_view("([{").contains(one) ? 1 : 0;
+            depth -= std::string_view(")]}").contains(one) ? 1 : 0;
+        }
+    }
+    return std::string_view::npos;
+}
+
+EvalResult evaluate_operand(VerbContext& context, std::string_view text) {
+    const Result<ErlangTerm> term = parse_erlang_calls(text);
+    return term.has_value() ? evaluate_term(context, *term) : no_erlang();
+}
+
+/// Evaluates a term, or a comparison or match of two.
+EvalResult evaluate_expression(VerbContext& context, std::string_view text) {
+    for (const std::string_view word : {"=:=", "=/=", "==", "/=", "="}) {
+        const std::size_t at = find_operator(text, word);
+        if (at == std::string_view::npos) continue;
+        EvalResult left = evaluate_operand(context, text.substr(0, at));
+        if (left.has_error()) return left;
+        EvalResult right = evaluate_operand(context, text.substr(at + word.size()));
+        if (right.has_error()) return right;
+        if (word != "=") return fmt::to_string((*left == *right) != word.contains('/'));
+        if (*left == *right) return right;
+        return ControlFailure{fmt::format("{{:badmatch, {}}}", *right), kExitSoftware};
+    }
+    return evaluate_operand(context, text);
+}
+
 int run_eval(VerbContext& context) {
     const std::vector<std::string>& args = context.options.args;
     const std::string expression =
         args.empty() ? std::string(std::istreambuf_iterator<char>(std::cin), {}) : args.front();
-    const Result<ErlangTerm> term = parse_erlang_calls(expression);
-    const std::optional<EvalResult> value =
-        term.has_value() && is_call(*term) ? evaluate_call(context, *term) : std::nullopt;
-    if (!value)
-        return complain(
-            context, {"eval is not supported: the broker has no Erlang runtime", kExitUnavailable});
-    if (value->has_error()) return complain(context, value->error());
-    context.out << **value << '\n';
-    return 0;
+    for (std::string_view rest = expression;;) {
+        const std::size_t comma = find_operator(rest, ",");
+        const EvalResult value = evaluate_expression(context, rest.substr(0, comma));
+        if (value.has_error()) return complain(context, value.error());
+        if (comma == std::string_view::npos) {
+            context.out << shown_lines(*value) << '\n';
+            return 0;
+        }
+        rest.remove_prefix(comma + 1);
+    }
 }
 
 constexpr CtlVerb kEvalVerbs[] = {

@@ -1,4 +1,4 @@
-// The exit codes of rabbitmqctl, which are those of sysexits.h. Replies of the socket carry them.
+// The exit codes of rabbitmqctl, which are those of sysexits.h.
 #pragma once
 
 namespace lvt::broker {

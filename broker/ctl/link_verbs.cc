@@ -1,6 +1,8 @@
 // Verbs for shovels and federation links. The broker replies with the rows of the HTTP API.
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
+#include "protocol/base/json_fields.h"
+#include "protocol/base/text.h"
 
 #include <algorithm>
 
@@ -50,33 +52,54 @@ int print_links(VerbContext& context, json::array& links) {
     return 0;
 }
 
-int run_delete_shovel(VerbContext& context) {
-    return send_request(context, {{"args", json::array{"shovel", context.options.args.front()}}});
+ControlReply explain_shovel(VerbContext& context, const ControlFailure& failure) {
+    const std::string absent = context.expand("Shovel with the name '{0}' was not found");
+    return ControlFailure{failure.status == 404 ? absent : failure.message, kExitUnavailable};
+}
+
+/// The route needs the link's virtual host, which the command line does not name.
+int run_restart_link(VerbContext& context) {
+    const ControlReply links = context.ask("GET /federation-links");
+    if (links.has_error()) return complain(context, links.error());
+    for (const json::value& link : links->as_array()) {
+        if (string_field(link, "id") != context.options.args[0]) continue;
+        const std::string vhost = percent_encoded(string_field(link, "vhost"));
+        return send_request(
+            context, {}, "DELETE /federation-links/vhost/" + vhost + "/{0}/{node}/restart");
+    }
+    return complain(
+        context, {context.expand("Link with the ID '{0}' was not found"), kExitUnavailable});
 }
 
 constexpr CtlVerb kLinkVerbs[] = {
     {{"shovel_status", "[<column> ...]", 0, kAnyNumber},
      {VerbGroup::policies, "Lists the shovels of the cluster", "name state"},
      "Listing shovels ...",
-     {.print_list = print_links, .columns = kShovelColumns, .columns_shown = 16}},
+     {.route = "GET /shovels",
+      .print_list = print_links,
+      .columns = kShovelColumns,
+      .columns_shown = 16}},
     {{"restart_shovel", "[--vhost <vhost>] <name>", 1, 1},
      {VerbGroup::policies, "Restarts a shovel, or starts a stopped one", "orders"},
      "Restarting dynamic Shovel {0} in virtual host {vhost}",
-     {.sends = "vhost name"}},
-    {{"delete_shovel", "[--vhost <vhost>] <name>", 1, 1},
+     {.route = "DELETE /shovels/vhost/{vhost}/{0}/restart", .explain = explain_shovel}},
+    {{"delete_shovel", "[--vhost <vhost>] <name>", 1, 1, "force"},
      {VerbGroup::policies, "Deletes a shovel", "orders"},
      "Deleting shovel {0} in vhost {vhost}",
-     {.request = "clear_parameter", .sends = "vhost", .run = run_delete_shovel}},
+     {.route = "DELETE /parameters/shovel/{vhost}/{0}", .explain = explain_definition}},
     {{"federation_status", "[--only-down] [<column> ...]", 0, kAnyNumber, "only-down"},
      {VerbGroup::policies, "Lists the federation links of the cluster", "--only-down"},
      "Listing federation links ...",
-     {.print_list = print_links, .columns = kFederationColumns, .columns_shown = 13}},
+     {.route = "GET /federation-links",
+      .print_list = print_links,
+      .columns = kFederationColumns,
+      .columns_shown = 13}},
     {{"restart_federation_link", "<link_id>", 1, 1},
      {VerbGroup::policies,
       "Restarts a federation link, or starts the links of a stopped upstream",
       "3f2a9c1e"},
      "Restarting federation link {0}",
-     {.sends = "vhost name"}},
+     {.run = run_restart_link}},
 };
 
 }  // namespace

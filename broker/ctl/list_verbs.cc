@@ -74,7 +74,8 @@ constexpr CtlVerb kListVerbs[] = {
       "online offline local"},
      {VerbGroup::queues, "Lists queues and their properties", "name messages consumers"},
      "",
-     {.sends = "vhost columns --online --offline --local",
+     {.route = "POST /ctl/list/queues/{vhost}",
+      .sends = "--online --offline --local",
       .run = run_list_queues,
       .columns = kQueueColumns,
       .columns_shown = 2}},
@@ -82,34 +83,46 @@ constexpr CtlVerb kListVerbs[] = {
       "[--local] [--queue-timeout <queue-timeout>] [<column> ...]",
       0,
       kAnyNumber,
-      "online offline local"},
+      "online offline local queue-timeout"},
      {VerbGroup::queues, "Lists the queues that do not respond"},
      "Listing unresponsive queues for vhost {vhost} ...",
      {.run = run_list_unresponsive, .columns = kQueueColumns, .columns_shown = 1}},
     {{"list_exchanges", "[--vhost <vhost>] [--no-table-headers] [<column> ...]", 0, kAnyNumber},
      {VerbGroup::queues, "Lists exchanges", "name type policy"},
      "Listing exchanges for vhost {vhost} ...",
-     {.sends = "vhost", .run = run_listing, .columns = kExchangeColumns, .columns_shown = 2}},
+     {.route = "POST /ctl/list/exchanges/{vhost}",
+      .run = run_listing,
+      .columns = kExchangeColumns,
+      .columns_shown = 2}},
     {{"list_bindings", "[--vhost <vhost>] [--no-table-headers] [<column> ...]", 0, kAnyNumber},
      {VerbGroup::queues,
       "Lists the bindings of a virtual host",
       "source_name destination_name routing_key"},
      "Listing bindings for vhost {vhost}...",
-     {.sends = "vhost", .run = run_listing, .columns = kBindingColumns}},
+     {.route = "POST /ctl/list/bindings/{vhost}", .run = run_listing, .columns = kBindingColumns}},
     {{"list_connections", "[--no-table-headers] [<column> ...]", 0, kAnyNumber},
      {VerbGroup::clients, "Lists the connections of all protocols", "name user state"},
      "Listing connections ...",
-     {.sends = "vhost", .run = run_listing, .columns = kConnectionColumns, .columns_shown = 4}},
+     {.route = "POST /ctl/list/connections",
+      .run = run_listing,
+      .columns = kConnectionColumns,
+      .columns_shown = 4}},
     {{"list_channels", "[--no-table-headers] [<column> ...]", 0, kAnyNumber},
      {VerbGroup::clients,
       "Lists the channels of all nodes",
       "name consumer_count messages_unacknowledged"},
      "Listing channels ...",
-     {.sends = "vhost", .run = run_listing, .columns = kChannelColumns, .columns_shown = 4}},
+     {.route = "POST /ctl/list/channels",
+      .run = run_listing,
+      .columns = kChannelColumns,
+      .columns_shown = 4}},
     {{"list_consumers", "[--vhost <vhost>] [--no-table-headers] [<column> ...]", 0, kAnyNumber},
      {VerbGroup::clients, "Lists the consumers of a virtual host", "queue_name consumer_tag"},
      "Listing consumers in vhost {vhost} ...",
-     {.sends = "vhost", .run = run_listing, .columns = kConsumerColumns, .columns_shown = 7}},
+     {.route = "POST /ctl/list/consumers/{vhost}",
+      .run = run_listing,
+      .columns = kConsumerColumns,
+      .columns_shown = 7}},
 };
 
 }  // namespace
@@ -120,7 +133,8 @@ int list_connections_of(VerbContext& context, std::string_view protocol) {
     const std::vector<std::string> columns = columns_of(context.verb, context.options);
     json::array asked{"protocol"};
     for (const std::string& name : columns) asked.emplace_back(connection_column(name));
-    const ControlReply reply = context.ask("list_connections", {{"columns", std::move(asked)}});
+    const ControlReply reply =
+        context.ask("POST /ctl/list/connections", {{"columns", std::move(asked)}});
     if (reply.has_error()) return complain(context, reply.error());
     json::array rows;
     for (const json::value& one : reply->as_array()) {

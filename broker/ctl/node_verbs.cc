@@ -1,9 +1,11 @@
 // Verbs about runtime parameters, feature flags, the log, upgrades, and a report of everything.
 #include "broker/amqp_client/uri_secrets.h"
 #include "broker/auth/password_hash.h"
+#include "broker/core/api/nested_json.h"
 #include "broker/core/topology/vhost_parameter.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
+#include "protocol/base/json_fields.h"
 #include "protocol/base/random.h"
 
 #include <boost/json/parse.hpp>
@@ -36,7 +38,15 @@ int run_set_parameter(VerbContext& context) {
     context.banner(
         context.expand(R"(Setting runtime parameter "{1}" for component "{0}" to ")") +
         shown_value(context.options.args[2]) + context.expand(R"(" in vhost "{vhost}" ...)"));
-    return send_request(context);
+    const std::vector<std::string>& args = context.options.args;
+    if (args[0] != "federation") return send_request(context);
+    // Only an import accepts this component, whose parameters are stored but have no effect.
+    const json::object parameter{
+        {"vhost", context.options.vhost},
+        {"component", args[0]},
+        {"name", args[1]},
+        {"value", parse_nested_json(args[2])}};
+    return send_request(context, {{"parameters", json::array{parameter}}}, "POST /definitions");
 }
 
 /// Hides access keys, and the passwords in the URIs of any other parameter.
@@ -51,8 +61,26 @@ void hide_secrets(json::array& parameters) {
 }
 
 int print_parameters(VerbContext& context, json::array& rows) {
+    serialize_column(rows, "value");
     if (context.is_report) hide_secrets(rows);
     return context.print_table(rows, context.verb.action.columns);
+}
+
+int print_vhost_parameters(VerbContext& context, json::array& all) {
+    if (const auto fault = fault_of_vhost(context)) return complain(context, *fault);
+    json::array rows;
+    for (const json::value& row : all) {
+        if (string_field(row, "vhost") != context.options.vhost) continue;
+        // Scripts expect the limits in the first row.
+        rows.insert(row.at("component") == "vhost-limits" ? rows.begin() : rows.end(), row);
+    }
+    return print_parameters(context, rows);
+}
+
+/// A global parameter belongs to no virtual host, and rabbitmqctl gives its errors no heading.
+ControlReply explain_global(VerbContext& /*context*/, const ControlFailure& failure) {
+    return ControlFailure{
+        failure.status == 404 ? "Parameter does not exist" : failure.message, kExitUnavailable};
 }
 
 /// All flags are always enabled, so only an unknown one fails.
@@ -63,7 +91,7 @@ int run_enable_feature_flag(VerbContext& context) {
         return finish(context);
     }
     context.banner(fmt::format("Enabling feature flag \"{}\" ...", flag));
-    const auto answer = context.ask("list_feature_flags");
+    const auto answer = context.ask("GET /feature-flags");
     if (answer.has_error()) return complain(context, answer.error());
     const json::array* const rows = answer->if_array();
     const bool is_there = rows && std::ranges::any_of(*rows, [&flag](const json::value& row) {
@@ -127,7 +155,7 @@ int run_report(VerbContext& context) {
     for (const char* const name :
          {"status", "cluster_status", "environment", "list_connections", "list_channels"})
         report_one(context, name, context.options.vhost);
-    const auto vhosts = context.ask("list_vhosts");
+    const auto vhosts = context.ask("GET /vhosts?columns=name");
     if (vhosts.has_error()) return complain(context, vhosts.error());
     for (const json::value& vhost : vhosts->as_array())
         for (const char* const name :
@@ -151,33 +179,39 @@ constexpr CtlVerb kNodeVerbs[] = {
     {{"set_cluster_name", "<name>", 1, 1},
      {VerbGroup::cluster, "Sets the cluster name", "shop"},
      "Setting cluster name to {0} ...",
-     {.sends = "vhost args"}},
+     {.route = "PUT /cluster-name", .sends = "name=0", .explain = explain_global}},
     {{"set_parameter", "[--vhost <vhost>] <component_name> <name> <value>", 3, 3},
      {VerbGroup::policies,
       "Sets a parameter of a virtual host, such as a shovel",
       R"(federation-upstream central '{"uri": "amqp://central"}')"},
      "",
-     {.sends = "vhost args", .print = print_warnings, .run = run_set_parameter}},
+     {.route = "PUT /parameters/{0}/{vhost}/{1}",
+      .sends = "value:2",
+      .print = print_warnings,
+      .run = run_set_parameter,
+      .explain = explain_definition}},
     {{"clear_parameter", "[--vhost <vhost>] <component_name> <name>", 2, 2},
      {VerbGroup::policies, "Deletes a parameter of a virtual host", "federation-upstream central"},
      "Clearing runtime parameter \"{1}\" for component \"{0}\" on vhost \"{vhost}\" ...",
-     {.sends = "vhost args"}},
+     {.route = "DELETE /parameters/{0}/{vhost}/{1}", .explain = explain_definition}},
     {{"list_parameters", "[--vhost <vhost>] [--no-table-headers]"},
      {VerbGroup::policies, "Lists runtime parameters for a virtual host"},
      "Listing runtime parameters for vhost \"{vhost}\" ...",
-     {.sends = "vhost args", .print_list = print_parameters, .columns = "component name value"}},
+     {.route = "GET /parameters",
+      .print_list = print_vhost_parameters,
+      .columns = "component name value"}},
     {{"set_global_parameter", "<name> <value>", 2, 2},
      {VerbGroup::policies, "Sets a parameter of the whole cluster", R"(region '"north"')"},
      "Setting global runtime parameter \"{0}\" to \"{1}\" ...",
-     {.sends = "vhost args"}},
+     {.route = "PUT /global-parameters/{0}", .sends = "value:1", .explain = explain_global}},
     {{"clear_global_parameter", "<name>", 1, 1},
      {VerbGroup::policies, "Clears a global runtime parameter", "region"},
      "Clearing global runtime parameter \"{0}\" ...",
-     {.sends = "vhost args"}},
+     {.route = "DELETE /global-parameters/{0}", .explain = explain_global}},
     {{"list_global_parameters", "[--no-table-headers]"},
      {VerbGroup::policies, "Lists global runtime parameters"},
      "Listing global runtime parameters ...",
-     {.sends = "vhost args", .print_list = print_parameters, .columns = "name value"}},
+     {.route = "GET /global-parameters", .print_list = print_parameters, .columns = "name value"}},
     {{"enable_feature_flag", "<all | feature_flag>", 1, 1, "opt-in"},
      {VerbGroup::other, "Succeeds for a known flag, because all are always enabled", "all"},
      "",
@@ -185,17 +219,17 @@ constexpr CtlVerb kNodeVerbs[] = {
     {{"list_feature_flags", "[<column> ...]", 0, kAnyNumber},
      {VerbGroup::other, "Lists feature flags"},
      "Listing feature flags ...",
-     {.sends = "vhost args",
+     {.route = "GET /feature-flags",
       .columns = "name state stability provided_by desc doc_url",
       .columns_shown = 2}},
     {{"set_log_level", "<log_level>", 1, 1},
      {VerbGroup::node, "Sets the lowest level that this node logs", "debug"},
      "",
-     {.sends = "vhost args", .run = run_set_log_level, .app = App::any}},
+     {.route = "PUT /ctl/log/level/{0}", .run = run_set_log_level, .app = App::any}},
     {{"rotate_logs"},
      {VerbGroup::node, "Reopens the log file after a rotation"},
      "Rotating logs for node {node} ...",
-     {.sends = "vhost args", .app = App::any}},
+     {.route = "POST /ctl/log/rotate", .app = App::any}},
     {{"hash_password", "<cleartext_password>", 0, 1},
      {VerbGroup::access, "Hashes a plaintext password"},
      "",
@@ -209,12 +243,12 @@ constexpr CtlVerb kNodeVerbs[] = {
       "Puts the node in maintenance mode, without clients (`rabbitmq-upgrade drain`)"},
      "Will put node {node} into maintenance mode. The node will no longer serve any client "
      "traffic!",
-     {.sends = "vhost args"}},
+     {.route = "PUT /ctl/maintenance"}},
     {{"revive"},
      {VerbGroup::node, "Ends the maintenance mode"},
      "Will put node {node} back into regular operating mode. The node will again serve client "
      "traffic and host primary queue replicas.",
-     {.sends = "vhost args"}},
+     {.route = "DELETE /ctl/maintenance"}},
     {{"post_upgrade"},
      {VerbGroup::other, "Succeeds at once: an upgrade needs no further step"},
      "Executing post upgrade tasks...\nRebalancing queue masters...",

@@ -36,7 +36,19 @@ int run_delete_queue(VerbContext& context) {
         if_empty ? "if queue is empty " : "",
         if_empty && if_unused ? "and " : "",
         if_unused ? "if queue is unused " : ""));
-    return send_request(context, {{"if_empty", if_empty}, {"if_unused", if_unused}});
+    return send_request(context);
+}
+
+ControlReply explain_purge(VerbContext& context, const ControlFailure& failure) {
+    if (failure.status != 404) return failure;
+    return ControlFailure{"not_found", compatibility_of(context).purge_unknown_queue_exit_code};
+}
+
+ControlReply explain_queue_deletion(VerbContext& context, const ControlFailure& failure) {
+    if (failure.status == 404) return ControlFailure{"Queue not found", kExitUsage};
+    if (failure.status != 409) return failure;
+    return ControlFailure{
+        failure.message, compatibility_of(context).delete_queue_condition_exit_code};
 }
 
 int run_close_connection(VerbContext& context) {
@@ -57,7 +69,7 @@ int close_matching(VerbContext& context, const char* column, const std::string& 
     // As in RabbitMQ, --global means every virtual host of this node, not every node.
     const bool global = options.has("global");
     const auto rows = context.ask(
-        "list_connections", {{"columns", json::array{"pid", column}}, {"local", global}});
+        "POST /ctl/list/connections", {{"columns", json::array{"pid", column}}, {"local", global}});
     if (rows.has_error()) return complain(context, rows.error());
     json::array pids;
     for (const json::value& row : rows->as_array())
@@ -68,8 +80,8 @@ int close_matching(VerbContext& context, const char* column, const std::string& 
         if (first > 0 && delay_ms > 0) ::poll(nullptr, 0, static_cast<int>(delay_ms));
         const json::array batch(
             pids.begin() + first, pids.begin() + std::min(first + at_once, pids.size()));
-        const auto closed =
-            context.ask("close_connections", {{"pids", batch}, {"reason", options.args.back()}});
+        const auto closed = context.ask(
+            "DELETE /ctl/connections", {{"pids", batch}, {"reason", options.args.back()}});
         if (closed.has_error()) return complain(context, closed.error());
     }
     return print_outcome(context, fmt::format("Closed {} connections", pids.size()));
@@ -84,7 +96,8 @@ int run_close_all_connections(VerbContext& context) {
         context.banner(
             "Closing " + (limit > 0 ? std::to_string(limit) : "all") +
             context.expand(" connections in vhost {vhost}, reason: {0}..."));
-    if (const auto fault = fault_of_vhost(context)) return complain(context, *fault);
+    if (const auto fault = context.options.vhost_given ? fault_of_vhost(context) : std::nullopt)
+        return complain(context, *fault);
     return close_matching(context, "vhost", context.options.vhost);
 }
 
@@ -100,7 +113,8 @@ void print_backup_gaps(
     if (queues == nullptr || !queues->is_array() || queues->get_array().empty()) return;
     context.out << heading << '\n';
     for (const json::value& queue : queues->get_array())
-        context.out << "  queue " << queue.at("name") << " in vhost " << queue.at("vhost") << '\n';
+        context.out << "  queue " << shown_json(queue.at("name")) << " in vhost "
+                    << shown_json(queue.at("vhost")) << '\n';
 }
 
 int run_backup(VerbContext& context) {
@@ -110,7 +124,7 @@ int run_backup(VerbContext& context) {
         fmt::format("Copying the data of node {} to {} ...", context.node, target.string()));
     json::object args{{"directory", target.lexically_normal().string()}};
     if (context.options.has("allow-incomplete")) args["allow_incomplete"] = true;
-    const auto answer = context.ask("backup", args, kNoTimeout);
+    const auto answer = context.ask("POST /ctl/backup", args, kNoTimeout);
     if (answer.has_error()) return complain(context, answer.error());
     if (!answer->is_object()) return finish(context);
     json::object report = answer->get_object();
@@ -196,19 +210,25 @@ constexpr CtlVerb kOperateVerbs[] = {
     {{"purge_queue", "<queue>", 1, 1},
      {VerbGroup::queues, "Deletes the ready messages of a queue", "jobs"},
      "Purging queue '{0}' in vhost '{vhost}' ...",
-     {.sends = "vhost queue"}},
-    {{"delete_queue", "<queue_name> [--if-empty|-e] [--if-unused|-u]", 1, 1, "if-empty if-unused"},
+     {.route = "DELETE /ctl/queues/{vhost}/{0}/contents", .explain = explain_purge}},
+    {{"delete_queue",
+      "<queue_name> [--if-empty|-e] [--if-unused|-u]",
+      1,
+      1,
+      "if-empty if-unused force"},
      {VerbGroup::queues, "Deletes a queue", "jobs --if-empty"},
      "",
-     {.sends = "vhost queue",
+     {.route = "DELETE /ctl/queues/{vhost}/{0}",
+      .sends = "--if-empty --if-unused",
       .outcome = "Queue was successfully deleted with {reply} ready messages",
-      .run = run_delete_queue}},
+      .run = run_delete_queue,
+      .explain = explain_queue_deletion}},
     {{"close_connection", "<connection pid> <explanation>", 2, 2},
      {VerbGroup::clients,
       "Closes a connection, given its column pid",
       "'<rabbit@mq1.1.42.0>' 'It is stuck'"},
      "Closing connection {0}, reason: {1}...",
-     {.request = "close_connections", .run = run_close_connection}},
+     {.route = "DELETE /ctl/connections", .run = run_close_connection}},
     {{"close_all_connections",
       "[--vhost <vhost> --limit <limit>] [-n <node> --global] [--per-connection-delay <delay>] "
       "<explanation>",
@@ -229,19 +249,27 @@ constexpr CtlVerb kOperateVerbs[] = {
     {{"trace_on", "[--vhost <vhost>]"},
      {VerbGroup::queues, "Copies all messages to the exchange amq.rabbitmq.trace"},
      "Starting tracing for vhost \"{vhost}\" ...",
-     {.sends = "vhost", .outcome = "Trace enabled for vhost {vhost}", .print = print_trace}},
+     {.route = "PUT /ctl/tracing/{vhost}",
+      .outcome = "Trace enabled for vhost {vhost}",
+      .print = print_trace}},
     {{"trace_off", "[--vhost <vhost>]"},
      {VerbGroup::queues, "Stops copying messages to that exchange"},
      "Stopping tracing for vhost \"{vhost}\" ...",
-     {.sends = "vhost", .outcome = "Trace disabled for vhost {vhost}", .print = print_trace}},
+     {.route = "DELETE /ctl/tracing/{vhost}",
+      .outcome = "Trace disabled for vhost {vhost}",
+      .print = print_trace}},
     {{"set_vm_memory_high_watermark", "<fraction> | absolute <value>", 1, 2},
      {VerbGroup::node, "Sets the memory limit of this node until it stops", "absolute 1GB"},
      "",
-     {.run = run_set_threshold<true>, .check = check_threshold<true>}},
+     {.route = "PUT /ctl/limits/memory",
+      .run = run_set_threshold<true>,
+      .check = check_threshold<true>}},
     {{"set_disk_free_limit", "<disk_limit> | mem_relative <fraction>", 1, 2},
      {VerbGroup::node, "Sets the free disk space that this node needs, until it stops", "2GB"},
      "",
-     {.run = run_set_threshold<false>, .check = check_threshold<false>}},
+     {.route = "PUT /ctl/limits/disk",
+      .run = run_set_threshold<false>,
+      .check = check_threshold<false>}},
     {{"backup", "<directory> [--allow-incomplete]", 1, 1, "allow-incomplete"},
      {VerbGroup::data,
       "Copies the data of a running node; `leveret verify` checks the copy",
@@ -251,11 +279,11 @@ constexpr CtlVerb kOperateVerbs[] = {
     {{"stop_app"},
      {VerbGroup::node, "Closes all connections and ports, while the process keeps running"},
      "Stopping rabbit application on node {node} ...",
-     {.app = App::any}},
+     {.route = "DELETE /ctl/app", .app = App::any}},
     {{"start_app"},
      {VerbGroup::node, "Accepts clients again after stop_app"},
      "Starting node {node} ...",
-     {.app = App::any}},
+     {.route = "PUT /ctl/app", .app = App::any}},
     {{"list_hashes"},
      {VerbGroup::other, "Lists the hashes of the encoding commands"},
      "Listing supported hash algorithms ...",

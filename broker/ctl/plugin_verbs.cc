@@ -1,12 +1,14 @@
 // These commands record which built-in plugins a tool has asked for, so that its next run finds
-// nothing to change. Those of STOMP and MQTT decide about ports at the next start, and all others
-// always work. A plugin that the broker lacks is never listed.
+// nothing to change. Those of STOMP and MQTT open and close ports, and all others always work. A
+// plugin that the broker lacks is never listed.
 #include "broker/ctl/plugin_verbs.h"
 
 #include "broker/auth/regex.h"
+#include "broker/config/feature.h"
 #include "broker/config/load/plugins.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
+#include "protocol/base/json_fields.h"
 
 #include <boost/json/array.hpp>
 #include <boost/json/serialize.hpp>
@@ -34,8 +36,24 @@ PluginNames with_dependencies(const PluginNames& named) {
 json::object broker_status(const CtlOptions& options) {
     Result<ControlClient> client = ControlClient::connect(options.data_dir);
     if (client.has_error()) return {};
-    const auto status = client->ask("status", {}, kDefaultTimeout);
+    const auto status = client->ask("GET /ctl/status", {}, kDefaultTimeout);
     return status.has_value() && status->is_object() ? status->get_object() : json::object{};
+}
+
+/// Returns true if the plugin serves clients on a port, and no such port is open.
+bool lacks_port(std::string_view plugin, const json::object& status) {
+    std::vector<std::string> protocols;
+    if (plugin == "rabbitmq_management") protocols = {"http", "https"};
+    if (plugin == "rabbitmq_prometheus") protocols = {"http/prometheus", "https/prometheus"};
+    for (const Feature* const feature : features()) {
+        const std::string name(feature->name);
+        if (feature->protocol && plugin == "rabbitmq_" + name) protocols = {name, name + "/ssl"};
+        if (plugin == "rabbitmq_web_" + name) protocols = {"http/web-" + name, "https/web-" + name};
+    }
+    const auto is_its_own = [&](const json::value& listener) {
+        return std::ranges::contains(protocols, string_field(listener, "protocol"));
+    };
+    return !protocols.empty() && std::ranges::none_of(array_field(status, "listeners"), is_its_own);
 }
 
 class PluginCommand {
@@ -51,7 +69,7 @@ public:
             err_ << "Error:\nThe pattern is invalid: " << regex.error().message << '\n';
             return kExitData;
         }
-        const bool running = !broker_status(options_).empty();
+        const json::object status = broker_status(options_);
         const PluginNames enabled = with_dependencies(named_);
         if (!options_.no_banner()) {
             out_ << fmt::format("Listing plugins with pattern \"{}\" ...\n", pattern);
@@ -67,7 +85,12 @@ public:
                                 : options_.has("enabled")          ? !is_named
                                                                    : false;
             if (hidden || !regex->find_in(one.name).value_or(false)) continue;
-            print_plugin(one.name, is_named, is_on, running && is_on, rows);
+            print_plugin(
+                one.name,
+                is_named,
+                is_on,
+                is_on && !status.empty() && !lacks_port(one.name, status),
+                rows);
         }
         if (options_.formatter == Formatter::json)
             out_ << json::serialize(json::object{{"format", "normal"}, {"plugins", rows}}) << '\n';
@@ -117,12 +140,15 @@ public:
             if (!options_.no_banner()) out_ << "Plugin configuration unchanged.\n";
             return 0;
         }
-        warn_of_restart(wanted);
+
         // Most plugins work either way, so a read-only file does not stop a script.
         if (const auto written = write_enabled_plugins(options_.plugins_file, wanted);
-            written.has_error())
+            written.has_error()) {
             err_ << "Warning: " << written.error().message << '\n';
-        else if (!options_.no_banner())
+            return 0;
+        }
+        if (const int code = apply_to_broker(wanted); code != 0) return code;
+        if (!options_.no_banner())
             out_ << fmt::format(
                 "The following plugins have been configured:\n  {}\n",
                 fmt::join(with_dependencies(wanted), "\n  "));
@@ -176,32 +202,37 @@ private:
         return wanted;
     }
 
-    void warn_of_restart(const PluginNames& wanted) {
-        if (broker_status(options_).empty()) return;
-        for (const BuiltInPlugin& one : built_in_plugins())
-            if (one.opens_port && wanted.contains(one.name) != named_.contains(one.name))
-                err_ << fmt::format(
-                    "Warning: the change of {} takes effect at the next start\n", one.name);
+    /// Lets a running broker follow the file. If it cannot open a port, the file is changed back, so
+    /// that the next start does not fail.
+    int apply_to_broker(const PluginNames& wanted) {
+        const auto changes_port = [&](const BuiltInPlugin& one) {
+            return one.opens_port && wanted.contains(one.name) != named_.contains(one.name);
+        };
+        const Result<ControlClient> client = ControlClient::connect(options_.data_dir);
+        const bool is_online = client.has_value() && !options_.has("offline");
+        if (!is_online || std::ranges::none_of(built_in_plugins(), changes_port)) return 0;
+        const ControlReply reply = client->ask("PUT /ctl/plugins", {}, kDefaultTimeout);
+        if (reply.has_value()) return 0;
+        const std::string why = shown_lines(reply.error().message);
+        if (reply.error().status != 503) {
+            err_ << fmt::format("Warning: the change takes effect at the next start: {}\n", why);
+            return 0;
+        }
+        if (write_enabled_plugins(options_.plugins_file, named_).has_value())
+            (void)client->ask("PUT /ctl/plugins", {}, kDefaultTimeout);
+        err_ << "Error:\n" << why << '\n';
+        return kExitUnavailable;
     }
 
     /// In RabbitMQ these two plugins open a port. Here the configuration does.
     void warn_of_closed_ports(const PluginNames& asked) {
         const json::object status = broker_status(options_);
-        const json::value* const listeners = status.if_contains("other_listeners");
-        if (listeners == nullptr || !listeners->is_array()) return;
-        const auto warn_unless = [&](const char* part, bool metrics) {
-            const bool open = std::ranges::any_of(listeners->get_array(), [&](const auto& one) {
-                const std::string protocol = cell_text(one.at("protocol"));
-                return metrics ? protocol.ends_with("/prometheus")
-                               : protocol == "http" || protocol == "https";
-            });
-            if (!open && asked.contains(fmt::format("rabbitmq_{}", part)))
+        for (const char* const part : {"management", "prometheus"}) {
+            const std::string plugin = fmt::format("rabbitmq_{}", part);
+            if (!status.empty() && asked.contains(plugin) && lacks_port(plugin, status))
                 err_ << fmt::format(
-                    "Warning: rabbitmq_{0} has no port: set {0}.enabled = true and restart\n",
-                    part);
-        };
-        warn_unless("management", false);
-        warn_unless("prometheus", true);
+                    "Warning: {} has no port: set {}.enabled = true and restart\n", plugin, part);
+        }
     }
 
     const CtlOptions& options_;

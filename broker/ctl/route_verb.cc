@@ -25,7 +25,15 @@ std::optional<ArgumentFault> check_headers(const CtlOptions& options) {
 }
 
 int run_route(VerbContext& context) {
-    return send_request(context, {{"headers", *headers_of(context.options)}});
+    return send_request(
+        context, {{"properties", json::object{{"headers", *headers_of(context.options)}}}});
+}
+
+ControlReply explain_route(VerbContext& context, const ControlFailure& failure) {
+    if (failure.status != 404) return failure;
+    const ControlFailure absent{
+        context.expand("no exchange '{0}' in vhost '{vhost}'"), kExitUnavailable};
+    return fault_of_vhost(context).value_or(absent);
 }
 
 int print_route(VerbContext& context, json::value& reply) {
@@ -51,10 +59,12 @@ constexpr CtlVerb kRouteVerbs[] = {
       "Shows which queues a message would be routed to, without publishing it",
       "shop order.paid"},
      "Checking where exchange '{0}' in vhost '{vhost}' sends a message with routing key '{1}' ...",
-     {.sends = "vhost exchange routing_key",
+     {.route = "POST /exchanges/{vhost}/{0}/route",
+      .sends = "routing_key=1",
       .print = print_route,
       .run = run_route,
-      .check = check_headers}},
+      .check = check_headers,
+      .explain = explain_route}},
 };
 
 }  // namespace

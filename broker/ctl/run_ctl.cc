@@ -154,9 +154,19 @@ int skip_for_dry_run(const CtlOptions& options, std::ostream& out) {
 int run_on_node(
     const CtlOptions& options, const CtlVerb& verb, std::ostream& out, std::ostream& err) {
     Result<ControlClient> client = connect(options);
+    if (client.has_error() && client.error().kind == ErrorKind::not_found &&
+        options.has("idempotent")) {
+        print_message(out, fmt::format("Node {} is no longer running", options.node), options);
+        return 0;
+    }
     if (client.has_error()) return no_node(err, options, client.error());
     VerbContext context{verb, options, *client, options.node, {}, out, err};
-    auto status = client->ask("status", {}, context.timeout(kDefaultTimeout));
+    auto status = context.ask("GET /ctl/status");
+    if (status.has_error() && status.error().status == 404)
+        return complain(
+            context,
+            {"the broker runs another version than this program: restart it, or use its own binary",
+             kExitUnavailable});
     if (status.has_error()) return complain(context, status.error());
     if (boost::json::object* object = status->if_object()) context.status = std::move(*object);
     if (const boost::json::value* node = context.status.if_contains("node"))
@@ -181,7 +191,10 @@ bool acts_as_ctl(const char* argv0) {
 }
 
 int run_ctl(int argc, const char* const* argv, std::ostream& out, std::ostream& err) {
-    const Result<CtlOptions> parsed = parse_ctl_options(argc, argv);
+    const Result<CtlOptions> parsed = parse_ctl_options(argc, argv, [](std::string_view name) {
+        const CtlVerb* const verb = find_verb(name);
+        return verb ? options_of(*verb) : std::vector<VerbOption>();
+    });
     if (parsed.has_error()) {
         err << "Error (argument validation): " << parsed.error().message << '\n';
         return kExitUsage;
@@ -201,6 +214,10 @@ int run_ctl(int argc, const char* const* argv, std::ostream& out, std::ostream& 
     if (!verb) return unknown_verb(err, options);
     const auto fault = options.help ? std::nullopt : fault_in_arguments(options, *verb);
     if (fault) return usage_error(err, options, *verb, *fault);
+    if (options.has("list-commands")) {
+        for (const CtlVerb& one : verbs()) out << one.name << '\n';
+        return 0;
+    }
     if (verb->name == "help" || options.help) {
         const CtlVerb* const asked = options.help           ? verb
                                      : options.args.empty() ? nullptr

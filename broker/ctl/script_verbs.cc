@@ -1,8 +1,8 @@
 // RabbitMQ's verbs that scripts call, and that consist of other requests or have nothing to do
 // here.
-#include "broker/core/api/nested_json.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
+#include "protocol/base/json_fields.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -14,57 +14,28 @@ namespace {
 
 namespace json = boost::json;
 
-int run_set_permissions_globally(VerbContext& context) {
-    const std::vector<std::string>& args = context.options.args;
-    const auto vhosts = context.ask("list_vhosts");
-    if (vhosts.has_error()) return complain(context, vhosts.error());
-    const json::array words(args.begin(), args.end());
-    for (const json::value& vhost : vhosts->as_array()) {
-        const auto answer =
-            context.ask("set_permissions", {{"vhost", vhost.at("name")}, {"args", words}});
-        if (answer.has_error()) return complain(context, answer.error());
-    }
-    return finish(context);
-}
-
-int run_set_vhost_tags(VerbContext& context) {
-    const std::vector<std::string>& args = context.options.args;
-    const std::string tags = fmt::format("{}", fmt::join(args.begin() + 1, args.end(), ","));
-    context.banner(
-        fmt::format("Setting tags for virtual host \"{}\" to [{}] ...", args.front(), tags));
-    return send_request(
-        context,
-        {{"args", json::array{json::value(args.front())}},
-         {"given", json::object{{"tags", tags}}}});
-}
-
-/// Collects the rows of `list_verb` in all virtual hosts that have the key ha-mode.
+/// Collects the policies of all virtual hosts that have the key ha-mode.
 std::optional<ControlFailure> find_mirroring_policies(
-    VerbContext& context, const std::string& list_verb, json::array& found) {
-    const auto vhosts = context.ask("list_vhosts");
-    if (vhosts.has_error()) return vhosts.error();
-    for (const json::value& vhost : vhosts->as_array()) {
-        const auto rows = context.ask(list_verb, {{"vhost", vhost.at("name")}});
-        if (rows.has_error()) return rows.error();
-        for (const json::value& row : rows->as_array())
-            if (parse_nested_json(cell_text(row.at("definition"))).as_object().contains("ha-mode"))
-                found.push_back(row);
-    }
+    VerbContext& context, std::string_view route, json::array& found) {
+    const auto rows = context.ask(route);
+    if (rows.has_error()) return rows.error();
+    for (const json::value& row : rows->as_array())
+        if (json_field(row.at("definition"), "ha-mode")) found.push_back(row);
     return std::nullopt;
 }
 
 int run_list_mirroring_policies(VerbContext& context) {
     json::array rows;
-    if (const auto failure =
-            find_mirroring_policies(context, std::string(context.verb.action.request), rows))
+    if (const auto failure = find_mirroring_policies(context, context.verb.action.route, rows))
         return complain(context, *failure);
+    serialize_column(rows, "definition");
     return context.print_table(rows, "vhost name pattern apply-to definition priority");
 }
 
 int run_check_mirroring_policies(VerbContext& context) {
     json::array rows;
-    for (const char* const list_verb : {"list_policies", "list_operator_policies"})
-        if (const auto failure = find_mirroring_policies(context, list_verb, rows))
+    for (const char* const route : {"GET /policies", "GET /operator-policies"})
+        if (const auto failure = find_mirroring_policies(context, route, rows))
             return complain(context, *failure);
     if (!rows.empty())
         return complain(
@@ -86,27 +57,21 @@ constexpr CtlVerb kScriptVerbs[] = {
     {{"suspend_listeners"},
      {VerbGroup::clients, "Closes the ports for clients; open connections stay"},
      "Will suspend all client connection listeners on node {node}. The node will no longer accept "
-     "client connections!"},
+     "client connections!",
+     {.route = "DELETE /ctl/listeners"}},
     {{"resume_listeners"},
      {VerbGroup::clients, "Opens those ports again"},
      "Will resume client connection listeners on node {node}. The node will now accept client "
-     "connections"},
-    {{"set_permissions_globally", "<username> <conf> <write> <read>", 4, 4},
-     {VerbGroup::access, "Sets user permissions for all virtual hosts", "operator '.*' '.*' '.*'"},
-     "Setting permissions for user \"{0}\" in all virtual hosts ...",
-     {.run = run_set_permissions_globally}},
-    {{"set_vhost_tags", "<vhost> <tag> [...]", 1, kAnyNumber},
-     {VerbGroup::access, "Sets the tags of a virtual host", "shop production"},
-     "",
-     {.request = "update_vhost_metadata", .run = run_set_vhost_tags}},
+     "connections",
+     {.route = "PUT /ctl/listeners"}},
     {{"list_policies_with_classic_queue_mirroring"},
      {VerbGroup::policies, "Lists the policies of all virtual hosts that have ha-mode"},
      "Listing policies that enable classic queue mirroring ...",
-     {.request = "list_policies", .run = run_list_mirroring_policies}},
+     {.route = "GET /policies", .run = run_list_mirroring_policies}},
     {{"list_operator_policies_with_classic_queue_mirroring"},
      {VerbGroup::policies, "Lists the operator policies of all virtual hosts that have ha-mode"},
      "Listing policies that enable classic queue mirroring ...",
-     {.request = "list_operator_policies", .run = run_list_mirroring_policies}},
+     {.route = "GET /operator-policies", .run = run_list_mirroring_policies}},
     {{"check_if_cluster_has_classic_queue_mirroring_policy"},
      {VerbGroup::checks, "Fails if a policy has ha-mode"},
      "Checking if any policy enables classic queue mirroring ...",
@@ -120,8 +85,7 @@ constexpr CtlVerb kScriptVerbs[] = {
       "Succeeds if the virtual host exists: it cannot fail alone",
       "--vhost shop"},
      "Trying to restart vhost '{vhost}' on node '{node}' ...",
-     {.request = "list_policies",
-      .sends = "vhost",
+     {.route = "POST /vhosts/{vhost}/start/{node}",
       .outcome = "Vhost '{vhost}' is already running on node '{node}'"}},
     {{"reconcile_vhosts"},
      {VerbGroup::other, "Succeeds at once: every virtual host runs on every node"},

@@ -37,10 +37,28 @@ int print_tracking(VerbContext& context, json::array& stored) {
     return context.print_table(rows, "type name tracking_value");
 }
 
+constexpr std::string_view kOffsetsRoute = "GET /ctl/streams/{vhost}/{0}/offsets";
+
+int run_stream_status(VerbContext& context) {
+    if (!context.options.has("tracking")) return send_request(context);
+    ControlReply stored = request_of(context, {}, kOffsetsRoute);
+    if (stored.has_error()) return complain(context, stored.error());
+    return print_tracking(context, stored->as_array());
+}
+
 int run_reset_offset(VerbContext& context) {
-    const auto& given = context.options.given;
-    return send_request(
-        context, {{"queue", given.at("stream")}, {"reference", given.at("reference")}});
+    const std::string stream = percent_encoded(context.options.given.at("stream"));
+    const std::string reference = percent_encoded(context.options.given.at("reference"));
+    // This request says why if the name is not that of a stream.
+    const ControlReply stored = context.ask("GET /ctl/streams/{vhost}/" + stream + "/offsets");
+    if (stored.has_error()) return complain(context, stored.error());
+    return send_request(context, {}, "DELETE /queues/{vhost}/" + stream + "/offsets/" + reference);
+}
+
+ControlReply explain_offset(VerbContext& /*context*/, const ControlFailure& failure) {
+    if (failure.status != 404) return failure;
+    return ControlFailure{
+        "There is no stored offset for this reference, no need to reset", kExitUnavailable};
 }
 
 std::optional<ArgumentFault> check_reset_offset(const CtlOptions& options) {
@@ -124,7 +142,6 @@ std::string read_partition_keys(const CtlOptions& options, json::array& out) {
 }
 
 std::optional<ArgumentFault> read_super_stream(const CtlOptions& options, json::object& args) {
-    args["name"] = options.args.front();
     std::string fault = read_partition_keys(options, args["keys"].emplace_array());
     if (fault.empty())
         fault = read_partition_arguments(options, args["arguments"].emplace_object());
@@ -139,16 +156,18 @@ std::optional<ArgumentFault> check_super_stream(const CtlOptions& options) {
 
 int run_super_stream(VerbContext& context) {
     json::object args;
-    // check_super_stream() has accepted the options, and a deletion has none.
+    // check_super_stream() has accepted the options.
     (void)read_super_stream(context.options, args);
     return send_request(context, std::move(args));
 }
 
 constexpr CtlVerb kStreamVerbs[] = {
-    {{"stream_status", "[--vhost <vhost>] <stream>", 1, 1},
+    {{"stream_status", "[--vhost <vhost>] <stream> [--tracking]", 1, 1, "tracking"},
      {VerbGroup::replicas, "Displays the status of a stream", "events"},
      "Status of stream {0} on node {node} ...",
-     {.sends = "vhost queue", .print_list = print_stream_status}},
+     {.route = "GET /ctl/streams/{vhost}/{0}/status",
+      .print_list = print_stream_status,
+      .run = run_stream_status}},
     {{"list_stream_tracking",
       "[--vhost <vhost>] <stream> [--all | --offset | --writer]",
       1,
@@ -156,7 +175,7 @@ constexpr CtlVerb kStreamVerbs[] = {
       "all offset writer"},
      {VerbGroup::replicas, "Lists the offsets that a stream remembers for its consumers", "events"},
      "Listing tracking information for stream {0} ...",
-     {.sends = "vhost queue", .print_list = print_tracking}},
+     {.route = kOffsetsRoute, .print_list = print_tracking}},
     {{"reset_offset",
       "[--vhost <vhost>] --stream <stream> --reference <name>",
       0,
@@ -166,7 +185,10 @@ constexpr CtlVerb kStreamVerbs[] = {
       "Forgets the offset that a stream remembers under a name",
       "--stream events --reference billing"},
      "Resetting stored offset ...",
-     {.sends = "vhost", .outcome = "Done", .run = run_reset_offset, .check = check_reset_offset}},
+     {.outcome = "Done",
+      .run = run_reset_offset,
+      .check = check_reset_offset,
+      .explain = explain_offset}},
     {{"restart_stream",
       "[--vhost <vhost>] <stream> [--preferred-leader-node <node>]",
       1,
@@ -174,17 +196,21 @@ constexpr CtlVerb kStreamVerbs[] = {
       "preferred-leader-node"},
      {VerbGroup::replicas, "Elects a new leader for a replicated stream", "events"},
      "Restarting stream {0} ...",
-     {.sends = "vhost queue",
+     {.route = "POST /ctl/queues/{vhost}/{0}/restart",
       .outcome = "The stream's leader is {reply}",
       .run = run_restart_stream}},
     {{"add_replica", "[--vhost <vhost>] <stream> <node>", 2, 2},
      {VerbGroup::replicas, "Adds a stream replica on the given node", "events rabbit@mq3"},
      "Adding a replica for stream {0} on node {1}...",
-     {.request = "add_member", .sends = "vhost queue node"}},
+     {.route = "POST /queues/quorum/{vhost}/{0}/replicas/add",
+      .sends = "node=1",
+      .explain = explain_replicas}},
     {{"delete_replica", "[--vhost <vhost>] <stream> <node>", 2, 2},
      {VerbGroup::replicas, "Removes a stream replica from the given node", "events rabbit@mq3"},
      "Removing a replica of stream {0} on node {1}...",
-     {.request = "delete_member", .sends = "vhost queue node"}},
+     {.route = "DELETE /queues/quorum/{vhost}/{0}/replicas/delete",
+      .sends = "node=1",
+      .explain = explain_replicas}},
     {{"add_super_stream",
       "[--vhost <vhost>] <name> [--partitions <count> | --binding-keys <key,...>] "
       "[--max-length-bytes <size>] [--max-age <ISO 8601 duration>] "
@@ -198,14 +224,15 @@ constexpr CtlVerb kStreamVerbs[] = {
       "Adds a super stream: an exchange with one stream for each partition",
       "events --partitions 4"},
      "Adding a super stream...",
-     {.sends = "vhost",
+     {.route = "POST /ctl/super-streams/{vhost}/{0}",
       .outcome = "Super stream {0} has been created",
       .run = run_super_stream,
       .check = check_super_stream}},
     {{"delete_super_stream", "[--vhost <vhost>] <name>", 1, 1},
      {VerbGroup::replicas, "Deletes a super stream's exchange and partitions", "events"},
      "Deleting a super stream...",
-     {.sends = "vhost", .outcome = "Super stream {0} has been deleted", .run = run_super_stream}},
+     {.route = "DELETE /ctl/super-streams/{vhost}/{0}",
+      .outcome = "Super stream {0} has been deleted"}},
 };
 
 }  // namespace

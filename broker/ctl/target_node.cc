@@ -111,7 +111,7 @@ std::string target_error(
 }  // namespace
 
 std::optional<std::string> wrong_target(
-    const CtlOptions& options, const std::string& answering, ControlClient& client) {
+    const CtlOptions& options, const std::string& answering, const ControlClient& client) {
     if (!options.node_given || options.node == answering) return std::nullopt;
     const NodeName given(options.node);
     const NodeName self(answering);
@@ -119,7 +119,7 @@ std::optional<std::string> wrong_target(
     int best_rank = match_rank(given, self, local);
     if (best_rank == 0)
         return target_error(options, answering, "this tool reaches only the local broker");
-    const auto cluster = client.ask("cluster_status", {}, kDefaultTimeout);
+    const auto cluster = client.ask("GET /ctl/cluster", {}, kDefaultTimeout);
     if (cluster.has_error()) return target_error(options, answering, cluster.error().message);
     std::string best = answering;
     for (const boost::json::value& member : cluster->at("disk_nodes").as_array()) {

@@ -14,6 +14,6 @@ namespace lvt::broker {
 /// The name may have that node's host or any name of this machine, unless another member of the
 /// cluster matches it better.
 [[nodiscard]] std::optional<std::string> wrong_target(
-    const CtlOptions& options, const std::string& answering, ControlClient& client);
+    const CtlOptions& options, const std::string& answering, const ControlClient& client);
 
 }  // namespace lvt::broker

@@ -2,9 +2,12 @@
 
 #include "broker/config/feature.h"
 #include "broker/config/values.h"
+#include "broker/core/api/nested_json.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/node_status.h"
+#include "protocol/base/json_fields.h"
 #include "protocol/base/split.h"
+#include "protocol/base/text.h"
 
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
@@ -26,17 +29,19 @@ int run_ping(VerbContext& context) {
         "Will ping {}. This asks the broker behind its control socket. Timeout: {} ms.",
         context.node,
         timeout ? std::to_string(timeout->count()) : "infinity"));
-    return send_request(context);
+    // The broker has answered the request for its status.
+    return context.print("Ping succeeded");
 }
 
 int run_await_startup(VerbContext& context) {
-    const auto answer = context.ask("await_startup", {}, Milliseconds{300'000});
-    return answer.has_error() ? complain(context, answer.error()) : 0;
+    const auto failure =
+        await_startup(context.client, context.options.timeout.value_or(Milliseconds{300'000}));
+    return failure ? complain(context, *failure) : 0;
 }
 
 int run_status(VerbContext& context) {
     if (context.wants_json()) return context.print_json(rabbitmq_status(context.status));
-    print_status(context.out, context.status);
+    print_status(context.out, context.status, memory_unit_name(context.options));
     return 0;
 }
 
@@ -51,7 +56,7 @@ int run_stop(VerbContext& context) {
         Shutdown
             ? fmt::format("Shutting down RabbitMQ node {} running at PID {}", context.node, pid)
             : fmt::format("Stopping and halting node {} ...", context.node));
-    const auto answer = context.ask("stop");
+    const auto answer = context.ask("POST /ctl/stop");
     if (answer.has_error()) return complain(context, answer.error());
     if (context.options.has("no-wait")) return 0;
     if (Shutdown) context.banner(fmt::format("Waiting for PID {} to terminate", pid));
@@ -64,34 +69,43 @@ int run_stop(VerbContext& context) {
     return 0;
 }
 
-/// Returns the arguments that the verb's row names, and those of `own`, which take precedence.
-json::object arguments_of(const VerbAction& action, const CtlOptions& options, json::object own) {
-    json::object args;
-    std::size_t operand = 0;
+int run_list_vhosts(VerbContext& context) {
+    const std::vector<std::string> columns = columns_of(context.verb, context.options);
+    return send_request(
+        context, {}, fmt::format("GET /vhosts?columns={}", fmt::join(columns, ",")));
+}
+
+int print_users(VerbContext& context, json::array& users) {
+    json::array rows;
+    for (const json::value& user : users)
+        rows.push_back(json::object{{"user", user.at("name")}, {"tags", user.at("tags")}});
+    return context.print_table(rows, context.verb.action.columns);
+}
+
+/// Adds the fields that the verb's row names. Returns false if an operand is not JSON.
+bool add_fields(const VerbAction& action, const CtlOptions& options, json::object& body) {
     for (std::string name : names_in(action.sends)) {
-        if (own.contains(name)) {
-            args[name] = nullptr;
-        } else if (name == "vhost") {
-            args[name] = options.vhost;
-        } else if (name == "args") {
-            args[name] = json::array(options.args.begin(), options.args.end());
-        } else if (name == "given") {
-            json::object& given = args[name].emplace_object();
-            for (const auto& [option, value] : options.given) given[option] = value;
-        } else if (!name.starts_with("--")) {
-            args[name] = options.args.at(operand++);
-        } else if (const auto given = options.given.find(name.erase(0, 2));
-                   given != options.given.end()) {
+        if (name.starts_with("--")) {
+            const auto given = options.given.find(name.erase(0, 2));
+            if (given == options.given.end()) continue;
+            const bool has_value =
+                std::ranges::find(kVerbOptions, name, &VerbOption::name)->takes_value;
             std::ranges::replace(name, '-', '_');
-            args[name] = given->second.empty() ? json::value(true) : json::value(given->second);
+            body[name] = has_value ? json::value(given->second) : json::value(true);
+            continue;
         }
+        const std::string& operand = options.args.at(static_cast<std::size_t>(name.back() - '0'));
+        const bool is_json = name.contains(':');
+        name.resize(name.size() - 2);
+        boost::system::error_code error;
+        body[name] = is_json ? json::parse(operand, error) : json::value(operand);
+        if (error || has_infinite_number(body[name])) return false;
     }
-    for (auto& field : own) args[field.key()] = std::move(field.value());
-    return args;
+    return true;
 }
 
 constexpr CtlVerb kVerbs[] = {
-    {{"help", "[<command>]", 0, 1},
+    {{"help", "[<command>] [--list-commands]", 0, 1, "list-commands"},
      {VerbGroup::basics,
       "Shows the usage, the options and an example of a command",
       "list_queues"}},
@@ -99,16 +113,16 @@ constexpr CtlVerb kVerbs[] = {
     {{"ping"},
      {VerbGroup::checks, "Checks that the broker responds"},
      "",
-     {.outcome = "Ping succeeded", .run = run_ping, .app = App::any}},
-    {{"status"},
+     {.run = run_ping, .app = App::any}},
+    {{"status", "[--unit <bytes | mb | gb>]", 0, 0, "unit"},
      {VerbGroup::basics, "Shows the node's memory, disk, alarms, totals and listeners"},
      "Status of node {node} ...",
-     {.run = run_status}},
+     {.run = run_status, .check = check_memory_unit}},
     {{"await_startup"},
      {VerbGroup::node, "Waits until the broker has started", "--timeout 60"},
      "",
      {.run = run_await_startup, .app = App::any}},
-    {{"stop", "[<pidfile>]", 0, 1},
+    {{"stop", "[--idempotent] [<pidfile>]", 0, 1, "idempotent"},
      {VerbGroup::node, "Stops the broker; waits until its process has exited"},
      "",
      {.run = run_stop<false>, .app = App::any}},
@@ -119,7 +133,7 @@ constexpr CtlVerb kVerbs[] = {
     {{"environment"},
      {VerbGroup::basics, "Shows every setting and its source"},
      "Application environment of node {node} ...",
-     {.table = "key value source", .app = App::any}},
+     {.route = "GET /ctl/environment", .table = "key value source", .app = App::any}},
     {{"server_version"},
      {VerbGroup::basics, "Shows the RabbitMQ version that the broker reports to clients"},
      "Asking node {node} for its RabbitMQ version...",
@@ -127,11 +141,14 @@ constexpr CtlVerb kVerbs[] = {
     {{"list_vhosts", "[<column> ...]", 0, kAnyNumber},
      {VerbGroup::access, "Lists virtual hosts", "name description"},
      "Listing vhosts ...",
-     {.sends = "vhost", .run = run_listing, .columns = kVhostColumns, .columns_shown = 1}},
+     {.route = "GET /vhosts",
+      .run = run_list_vhosts,
+      .columns = kVhostColumns,
+      .columns_shown = 1}},
     {{"list_users"},
      {VerbGroup::access, "Lists the users and their tags"},
      "Listing users ...",
-     {.sends = "vhost", .run = run_listing, .columns = "user tags"}},
+     {.route = "GET /users", .print_list = print_users, .columns = "user tags"}},
 };
 
 }  // namespace
@@ -142,7 +159,7 @@ std::optional<Milliseconds> VerbContext::timeout(Milliseconds fallback) const {
 }
 
 void VerbContext::banner(const std::string& line) const {
-    if (!options.no_banner()) out << line << '\n';
+    if (!options.no_banner()) out << shown_lines(line) << '\n';
 }
 
 std::string VerbContext::expand(std::string_view pattern, const json::value& reply) const {
@@ -164,7 +181,7 @@ int VerbContext::print(const std::string& message) const {
 }
 
 int VerbContext::print_json(const json::value& value) const {
-    out << json::serialize(value) << '\n';
+    out << shown_json(value) << '\n';
     return 0;
 }
 
@@ -177,26 +194,86 @@ int VerbContext::print_table(const json::array& rows, std::string_view columns) 
     return 0;
 }
 
+ControlReply VerbContext::ask(
+    std::string_view route, const json::object& body, Milliseconds fallback) const {
+    std::vector<std::string> operands = options.args;
+    operands.resize(3);
+    const std::string expanded = fmt::format(
+        fmt::runtime(route),
+        percent_encoded(operands[0]),
+        percent_encoded(operands[1]),
+        percent_encoded(operands[2]),
+        fmt::arg("node", percent_encoded(node)),
+        fmt::arg("vhost", percent_encoded(options.vhost)));
+    return client.ask(expanded, body, timeout(fallback));
+}
+
+bool VerbContext::exists(std::string_view path) const {
+    const ControlReply reply = ask(fmt::format("GET {}", path));
+    return reply.has_value() || reply.error().status != 404;
+}
+
 std::optional<ControlFailure> fault_of_vhost(const VerbContext& context) {
-    if (!context.options.vhost_given) return std::nullopt;
-    const ControlReply known = context.ask("list_vhost_limits", {{"vhost", context.options.vhost}});
-    return known.has_error() ? std::optional(known.error()) : std::nullopt;
+    if (context.exists("/vhost-limits/{vhost}")) return std::nullopt;
+    return ControlFailure{context.expand("Virtual host '{vhost}' does not exist"), kExitData};
+}
+
+ControlReply explain_vhost(VerbContext& context, const ControlFailure& failure) {
+    if (failure.status != 404 || !context.verb.usage.contains("--vhost")) return failure;
+    return fault_of_vhost(context).value_or(failure);
+}
+
+ControlReply explain_definition(VerbContext& context, const ControlFailure& failure) {
+    constexpr std::string_view kHeading = "Validation failed\n\n";
+    if (failure.status == 404)
+        return fault_of_vhost(context).value_or(
+            ControlFailure{"Parameter does not exist", kExitUnavailable});
+    if (failure.status != 400) return failure;
+    const std::string& text = failure.message;
+    return ControlFailure{
+        text.starts_with(kHeading) ? text : fmt::format("{}{}\n", kHeading, text),
+        kExitUnavailable};
+}
+
+ControlReply health_check(const VerbContext& context, std::string_view path) {
+    ControlReply reply = context.ask(fmt::format("GET /health/checks/{}", path));
+    if (reply.has_error() && string_field(reply.error().body, "status") == "failed")
+        return reply.error().body;
+    return reply;
+}
+
+bool has_passed(const json::value& report) { return string_field(report, "status") == "ok"; }
+
+Compatibility compatibility_of(const VerbContext& context) {
+    return is_true_field(context.status, "is_rabbitmq_4") ? Compatibility::rabbitmq_4_2()
+                                                          : Compatibility();
+}
+
+void serialize_column(json::array& rows, std::string_view column) {
+    for (json::value& row : rows) row.at(column) = json::serialize(row.at(column));
 }
 
 int run_verb(VerbContext& context) {
     const CtlVerb& verb = context.verb;
     if (!verb.banner.empty()) context.banner(context.expand(verb.banner));
     // The broker checks the virtual host of the verbs that work in one.
-    if (!verb.usage.contains("--vhost"))
+    if (!verb.usage.contains("--vhost") && context.options.vhost_given)
         if (const auto fault = fault_of_vhost(context)) return complain(context, *fault);
     return verb.action.run ? verb.action.run(context) : send_request(context);
 }
 
-int send_request(VerbContext& context, json::object args) {
+ControlReply request_of(VerbContext& context, json::object body, std::string_view route) {
     const VerbAction& action = context.verb.action;
-    ControlReply reply = context.ask(
-        std::string(action.request.empty() ? context.verb.name : action.request),
-        arguments_of(action, context.options, std::move(args)));
+    if (!add_fields(action, context.options, body))
+        return ControlFailure{"JSON decoding error. Reason: badarg", kExitUnavailable};
+    ControlReply reply = context.ask(route.empty() ? action.route : route, body);
+    if (reply.has_value() || reply.error().status == 0) return reply;
+    return (action.explain ? action.explain : explain_vhost)(context, reply.error());
+}
+
+int send_request(VerbContext& context, json::object body, std::string_view route) {
+    const VerbAction& action = context.verb.action;
+    ControlReply reply = request_of(context, std::move(body), route);
     if (reply.has_error()) return complain(context, reply.error());
     if (action.print) return action.print(context, *reply);
     if (!action.outcome.empty()) return context.print(context.expand(action.outcome, *reply));
@@ -213,7 +290,7 @@ int send_request(VerbContext& context, json::object args) {
 int complain(VerbContext& context, const ControlFailure& failure) {
     const std::string_view bare = context.verb.action.bare_errors;
     if (!bare.empty() && failure.message.starts_with(bare))
-        context.err << failure.message << '\n';
+        context.err << shown_lines(failure.message) << '\n';
     else if (failure.exit_code == kExitTimeout)
         context.err << fmt::format(
             "Error: operation {} on node {} timed out. Timeout value used: {}\n",
@@ -221,14 +298,13 @@ int complain(VerbContext& context, const ControlFailure& failure) {
             context.node,
             context.options.timeout.value_or(kDefaultTimeout).count());
     else
-        context.err << "Error:\n" << failure.message << '\n';
+        context.err << "Error:\n" << shown_lines(failure.message) << '\n';
     return failure.exit_code;
 }
 
 void warn(VerbContext& context, const boost::json::value& reply) {
-    if (!reply.is_array()) return;
-    for (const boost::json::value& warning : reply.get_array())
-        context.err << "Warning: " << cell_text(warning) << '\n';
+    for (const boost::json::value& warning : array_field(reply, "warnings"))
+        context.err << "Warning: " << shown_text(warning) << '\n';
 }
 
 int print_warnings(VerbContext& context, boost::json::value& reply) {
@@ -292,6 +368,7 @@ std::vector<std::string> split_columns(const std::vector<std::string>& args) {
 }
 
 std::vector<std::string> columns_of(const CtlVerb& verb, const CtlOptions& options) {
+    if (options.has("verbose")) return names_in(verb.action.columns);
     if (verb.args_max == kAnyNumber && !options.args.empty()) return split_columns(options.args);
     std::vector<std::string> columns = names_in(verb.action.columns);
     if (verb.action.columns_shown > 0) columns.resize(verb.action.columns_shown);
@@ -304,6 +381,11 @@ std::optional<ArgumentFault> check_counts(const CtlOptions& options, std::string
             return ArgumentFault{fmt::format(
                 "Invalid options for this command:\n--{} : {}", name, options.given.at(name))};
     return std::nullopt;
+}
+
+std::optional<ArgumentFault> check_memory_unit(const CtlOptions& options) {
+    if (memory_unit(memory_unit_name(options)) > 0) return std::nullopt;
+    return ArgumentFault{"The unit is not supported. Use one of: bytes, mb, gb"};
 }
 
 std::int64_t count_option(

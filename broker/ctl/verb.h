@@ -1,6 +1,7 @@
 // The verbs of `leveret ctl`.
 #pragma once
 
+#include "broker/config/compatibility.h"
 #include "broker/ctl/control_client.h"
 #include "broker/ctl/ctl_options.h"
 #include "broker/ctl/exit_codes.h"
@@ -23,13 +24,12 @@ inline constexpr Milliseconds kDefaultTimeout{60'000};
 inline constexpr std::size_t kAnyNumber = 1000;
 
 struct CtlVerb;
-using ControlReply = boost::system::result<boost::json::value, ControlFailure>;
 
 /// What a verb works with. `client` is connected; `node` is the name of the node that answers.
 struct VerbContext {
     const CtlVerb& verb;
     const CtlOptions& options;
-    ControlClient& client;
+    const ControlClient& client;
     std::string node;
     boost::json::object status;
     std::ostream& out;
@@ -39,11 +39,12 @@ struct VerbContext {
 
     /// -t, or the verb's default; nothing = without end.
     std::optional<Milliseconds> timeout(Milliseconds fallback) const;
+    /// Sends a request. In `route`, {0}, {1}, {2}, {node} and {vhost} become parts of a path.
     ControlReply ask(
-        const std::string& request, const boost::json::object& args = {},
-        Milliseconds fallback = kDefaultTimeout) const {
-        return client.ask(request, args, timeout(fallback));
-    }
+        std::string_view route, const boost::json::object& body = {},
+        Milliseconds fallback = kDefaultTimeout) const;
+    /// Returns false if the broker answers the GET of this path with 404.
+    bool exists(std::string_view path) const;
     /// Replaces {0}, {1} and {2} with the operands, and {node}, {vhost} and {reply}.
     std::string expand(std::string_view pattern, const boost::json::value& reply = {}) const;
     bool wants_json() const { return options.formatter == Formatter::json; }
@@ -88,10 +89,10 @@ struct VerbSyntax {
 
 /// Without `run` and `run_alone`, a verb is one call of send_request().
 struct VerbAction {
-    /// The verb of the control socket, if it has another name.
-    std::string_view request = {};
-    /// Lists the request's arguments. "vhost" is -p, "args" has all operands, and "given" all
-    /// options. "--a-b" sends that option as "a_b", if it is given. Other names take the operands.
+    /// It is a method and a path below /api, as a pattern for VerbContext::ask().
+    std::string_view route = {};
+    /// Lists the fields of the request's body. "a=1" sends the operand 1 as the string "a", and
+    /// "a:1" parses it as JSON. "--a-b" sends that option as "a_b", if it is given.
     std::string_view sends = {};
     /// The message after a success. It is a pattern for VerbContext::expand().
     std::string_view outcome = {};
@@ -105,6 +106,8 @@ struct VerbAction {
     int (*run_alone)(const CtlOptions& options, std::ostream& out, std::ostream& err) = nullptr;
     /// Checks more than the number of the operands.
     std::optional<ArgumentFault> (*check)(const CtlOptions& options) = nullptr;
+    /// Rewords a failed request, or takes it for a success. The default is explain_vhost().
+    ControlReply (*explain)(VerbContext& context, const ControlFailure& failure) = nullptr;
     /// Lists the columns that `help` shows. If the verb takes any number of operands, they choose
     /// among these.
     std::string_view columns = {};
@@ -182,8 +185,29 @@ void print_help_of(std::ostream& out, const std::string& program, const CtlVerb&
 int run_verb(VerbContext& context);
 /// Returns the broker's refusal if -p names a virtual host that does not exist.
 std::optional<ControlFailure> fault_of_vhost(const VerbContext& context);
-/// Sends the verb's request with `args` and those that its row names, and prints the reply.
-int send_request(VerbContext& context, boost::json::object args = {});
+/// Names the virtual host if the request has failed because that does not exist.
+ControlReply explain_vhost(VerbContext& context, const ControlFailure& failure);
+/// Explains a failed change of a policy, a limit, a parameter or a virtual host.
+ControlReply explain_definition(VerbContext& context, const ControlFailure& failure);
+/// Explains a failed request about the replicas of a queue.
+ControlReply explain_replicas(VerbContext& context, const ControlFailure& failure);
+/// Explains a failed request whose first operand is a user.
+ControlReply explain_user(VerbContext& context, const ControlFailure& failure);
+/// Sends the verb's request with `body` and the fields that its row names. `route` replaces the
+/// row's, unless it is empty.
+ControlReply request_of(
+    VerbContext& context, boost::json::object body = {}, std::string_view route = {});
+/// Does that, and prints the reply.
+int send_request(VerbContext& context, boost::json::object body = {}, std::string_view route = {});
+/// Replaces the JSON in a column with its text, as rabbitmqctl lists it.
+void serialize_column(boost::json::array& rows, std::string_view column);
+/// Runs a health check of the API, and returns its report whether it passes or not.
+ControlReply health_check(const VerbContext& context, std::string_view path);
+[[nodiscard]] bool has_passed(const boost::json::value& report);
+/// Waits until the broker accepts clients.
+std::optional<ControlFailure> await_startup(const ControlClient& client, Milliseconds timeout);
+/// Returns the RabbitMQ version whose exit codes the broker's configuration asks for.
+[[nodiscard]] Compatibility compatibility_of(const VerbContext& context);
 /// Lists the columns that the command line asks for.
 int run_listing(VerbContext& context);
 /// Lists the connections whose protocol's name contains `protocol`.
@@ -199,6 +223,7 @@ int list_connections_of(VerbContext& context, std::string_view protocol);
 /// Returns a fault if one of these options has a value that is not a count.
 [[nodiscard]] std::optional<ArgumentFault> check_counts(
     const CtlOptions& options, std::string_view names);
+[[nodiscard]] std::optional<ArgumentFault> check_memory_unit(const CtlOptions& options);
 /// Returns the count that an option gives, or `fallback`.
 [[nodiscard]] std::int64_t count_option(
     const CtlOptions& options, const std::string& name, std::int64_t fallback = 0);
@@ -207,7 +232,7 @@ int list_connections_of(VerbContext& context, std::string_view protocol);
 int complain(VerbContext& context, const ControlFailure& failure);
 /// The verb is done and has nothing to say: "result": "ok" where JSON is wanted.
 int finish(VerbContext& context);
-/// Prints the warnings that a reply lists, if it is a list.
+/// Prints the field "warnings" of a reply.
 void warn(VerbContext& context, const boost::json::value& reply);
 int print_warnings(VerbContext& context, boost::json::value& reply);
 

@@ -82,11 +82,9 @@ public:
         if (const int code = check_target(*client); code != 0) return code;
         print_progress(fmt::format(
             "Waiting for applications 'rabbit_and_plugins' to start on node '{}'", options_.node));
-        const auto answer = client->ask("await_startup", {}, deadline_->left());
-        if (answer.has_error())
-            return answer.error().exit_code == kExitTimeout
-                       ? timed_out()
-                       : fail(answer.error().message, answer.error().exit_code);
+        if (const auto failure = await_startup(*client, deadline_->left()))
+            return failure->exit_code == kExitTimeout ? timed_out()
+                                                      : fail(failure->message, failure->exit_code);
         print_progress(fmt::format(
             "Applications 'rabbit_and_plugins' are running on node '{}'", options_.node));
         return 0;
@@ -110,7 +108,7 @@ private:
 
     int check_target(ControlClient& client) const {
         if (!options_.node_given) return 0;
-        const auto status = client.ask("status", {}, deadline_->left());
+        const auto status = client.ask("GET /ctl/status", {}, deadline_->left());
         if (status.has_error())
             return status.error().exit_code == kExitTimeout
                        ? timed_out()
@@ -174,7 +172,7 @@ int run_await_online_nodes(VerbContext& context) {
         limit.count() / 1000));
     const PollDeadline deadline{limit};
     for (;;) {
-        const auto answer = context.client.ask("cluster_status", {}, kDefaultTimeout);
+        const auto answer = context.client.ask("GET /ctl/cluster", {}, kDefaultTimeout);
         if (answer.has_error()) return complain(context, answer.error());
         if (array_field(*answer, "running_nodes").size() >= wanted) return finish(context);
         if (!deadline.wait())
@@ -187,9 +185,6 @@ int run_await_online_nodes(VerbContext& context) {
     }
 }
 
-/// Replicated classic queues correspond to RabbitMQ's mirrored queues.
-bool is_mirrored(const json::value& queue) { return queue.at("type") == "classic"; }
-
 /// Waits until the cluster and all replicated queues would stay available without this node. The
 /// verb for mirrors considers only classic queues.
 template <bool MirrorsAlone>
@@ -200,18 +195,21 @@ int run_await_quorum(VerbContext& context) {
         MirrorsAlone ? "a synchronised mirror be online for all classic mirrored queues"
                      : "a quorum + 1 of nodes to be online for all quorum queues",
         limit.count() / 1000));
+    // The option -t limits the wait, and not a single request.
+    CtlOptions options = context.options;
+    options.timeout.reset();
+    const VerbContext patient{
+        context.verb, options, context.client, context.node, {}, context.out, context.err};
     const PollDeadline deadline{limit};
     for (;;) {
-        const auto answer = context.client.ask("quorum_critical", {}, kDefaultTimeout);
+        const auto answer = health_check(
+            patient, MirrorsAlone ? "node-is-mirror-sync-critical" : "node-is-quorum-critical");
         if (answer.has_error()) return complain(context, answer.error());
-        if (answer->at("alone").as_bool())
+        if (string_field(*answer, "reason") == "single node cluster")
             return context.print(
                 "Target node seems to be the only one in a single node cluster, the command does "
                 "not apply");
-        const json::array& queues = answer->at("queues").as_array();
-        const bool waits = MirrorsAlone ? std::ranges::any_of(queues, is_mirrored)
-                                        : answer->at("cluster").as_bool() || !queues.empty();
-        if (!waits) return finish(context);
+        if (has_passed(*answer)) return finish(context);
         if (!deadline.wait())
             return complain(
                 context,
@@ -250,6 +248,16 @@ constexpr CtlVerb kWaitVerbs[] = {
 };
 
 }  // namespace
+
+std::optional<ControlFailure> await_startup(const ControlClient& client, Milliseconds timeout) {
+    const PollDeadline deadline{std::min<Milliseconds>(timeout, std::chrono::years(1))};
+    for (;;) {
+        const ControlReply status = client.ask("GET /ctl/status", {}, deadline.left());
+        if (status.has_error()) return status.error();
+        if (is_true_field(*status, "started")) return std::nullopt;
+        if (!deadline.wait()) return ControlFailure{"the broker has not started", kExitTimeout};
+    }
+}
 
 std::span<const CtlVerb> wait_verbs() { return kWaitVerbs; }
 

@@ -3,9 +3,6 @@ leveret_library(leveret_http
     SOURCES client_socket.cc memory_budget.cc parted_answer.cc
     LIBRARIES leveret_http_codec)
 
-if(NOT (LEVERET_HTTP_API OR LEVERET_METRICS OR LEVERET_SQS))
-    return()
-endif()
 leveret_library(leveret_http_server
     SOURCES connection.cc connections.cc server.cc
     LIBRARIES leveret_http leveret_net)

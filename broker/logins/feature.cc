@@ -22,6 +22,7 @@ constinit const Feature kLoginsFeature{
     .own_keys = kLoginKeys,
 #ifndef LEVERET_WITHOUT_LOGINS
     .compile_config = compile_logins,
+    .socket_routes = login_socket_routes,
     .make_service = make_login_service,
 #endif
 };

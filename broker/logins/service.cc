@@ -5,6 +5,7 @@
 #include "broker/logins/feature.h"
 #include "broker/logins/login_chain.h"
 #include "broker/logins/oauth2/oauth2_backend.h"
+#include "broker/management/api/management_api.h"
 
 namespace lvt::broker {
 namespace {
@@ -19,11 +20,7 @@ public:
 
     void attach() override {
         chain_.install(node_.thread->authenticator(), node_.core->topology());
-        node_.verbs.push_back({"clear_auth_backend_cache", [this](const ControlRequest& request) {
-                                   for (const auto& service : chain_.services())
-                                       service->clear_caches();
-                                   request.reply();
-                               }});
+        node_.parts.add(chain_);
         if (chain_.tokens()) node_.thread->loop().post([this] { check_keys(); });
         if (chain_.services().empty()) return;
         node_.metrics.emplace_back(
@@ -65,7 +62,18 @@ private:
     LoopTimer key_timer_{node_.thread->loop(), [this] { check_keys(); }};
 };
 
+void clear_login_caches(const CallPtr& call) {
+    if (const LoginChain* const chain = call->api.parts.find<LoginChain>())
+        for (const auto& service : chain->services()) service->clear_caches();
+    call->done(204);
+}
+
+constexpr Endpoint kLoginRoutes[] = {
+    {http::Verb::del, "/ctl/login-caches", Access::socket, clear_login_caches}};
+
 }  // namespace
+
+std::vector<std::span<const Endpoint>> login_socket_routes() { return {kLoginRoutes}; }
 
 std::unique_ptr<Service> make_login_service(NodeContext& node) {
     return std::make_unique<LoginService>(node);

@@ -46,7 +46,6 @@ leveret_library(leveret_management COLD CORE_HEADERS
         views/route_preview.cc
         api/row_order.cc
         views/session_columns.cc
-        controllers/replica_controller.cc
         controllers/session_controller.cc
         api/session_fields.cc
         api/shape.cc
@@ -60,8 +59,9 @@ leveret_library(leveret_management COLD CORE_HEADERS
     LIBRARIES leveret_definitions leveret_config leveret_session leveret_metrics leveret_http)
 target_compile_definitions(leveret_management PRIVATE LEVERET_VERSION="${PROJECT_VERSION}")
 leveret_optional(leveret_management LINKS "link_controller|link_rows")
-leveret_optional(leveret_management HTTP_API "^controllers/|^api/(access|gzip|management_api|web_)")
+leveret_optional(leveret_management HTTP_API "^api/(gzip|web_)")
 if(NOT LEVERET_HTTP_API)
+    target_sources(leveret_management PRIVATE api/without_ports.cc)
     return()
 endif()
 

@@ -16,7 +16,7 @@ constexpr int kCatchUpAttempts = 15;
 
 /// Parses a member's reply to "shard_status" (see quorum_control.cc).
 std::optional<ReplicaReport> parse_replica_report(const MemberSaid& reply) {
-    if (!reply.told || reply.told->code != 0) return std::nullopt;
+    if (!reply.told || reply.told->code != 200) return std::nullopt;
     boost::system::error_code error;
     const boost::json::value parsed = boost::json::parse(reply.told->text, error);
     if (error || !parsed.is_object()) return std::nullopt;
@@ -106,11 +106,9 @@ void CatchUpBarrier::await_shard(
             wait->outcome.lagging.insert(shard);
         if (--wait->open_shards == 0) wait->done(wait->outcome);
     };
-    const boost::json::object question{
-        {"verb", "shard_status"}, {"args", boost::json::object{{"shard", id_text(shard)}}}};
     members_.ask(
-        InquiryKind::control,
-        boost::json::serialize(question),
+        InquiryKind::http,
+        shard_question(shard),
         std::nullopt,
         [this, shard, finish](const std::vector<MemberSaid>& replies) {
             const std::optional<ReadIndex> index = read_index_from(core_, shard, replies);

@@ -1,9 +1,10 @@
 #include "broker/member/cluster_listing.h"
 
-#include "broker/ctl/node_status.h"
+#include "broker/config/feature.h"
 
 #include <boost/json/array.hpp>
 #include <boost/json/value.hpp>
+#include <fmt/format.h>
 
 #include <algorithm>
 
@@ -33,10 +34,23 @@ std::string purpose_of(const std::string& protocol) {
     if (protocol == "https") return "HTTP API over TLS (HTTPS)";
     if (protocol == "http/prometheus") return "Prometheus exporter API over HTTP";
     if (protocol == "https/prometheus") return "Prometheus exporter API over TLS (HTTPS)";
-    return listener_purpose(protocol);
+    constexpr std::pair<const char*, const char*> kTransports[] = {
+        {"{}", ""},
+        {"{}/ssl", " over TLS"},
+        {"http/{}", ""},
+        {"https/{}", " over TLS (HTTPS)"},
+        {"http/web-{}", " over WebSockets"},
+        {"https/web-{}", " over WebSockets with TLS"}};
+    for (const Feature* const one : features())
+        for (const auto& [form, transport] : kTransports)
+            if (protocol == fmt::format(fmt::runtime(form), one->name))
+                return fmt::format("{}{}", one->title, transport);
+    return protocol.ends_with("/ssl") ? "AMQP 0-9-1 over TLS" : "AMQP 0-9-1";
 }
 
-json::array listeners_json(const MemberFacts& member) {
+}  // namespace
+
+json::array listener_rows(const MemberFacts& member) {
     json::array out;
     for (const ListeningAt& one : member.facts->listeners)
         out.push_back(json::object{
@@ -47,8 +61,6 @@ json::array listeners_json(const MemberFacts& member) {
             {"purpose", purpose_of(one.protocol)}});
     return out;
 }
-
-}  // namespace
 
 std::vector<MemberFacts> cluster_members(
     const std::optional<ClusterStatus>& cluster, const std::string& node, ToldFacts own) {
@@ -87,11 +99,12 @@ json::object cluster_listing(
         maintenance[one.name] = one.facts && one.facts->under_maintenance ? "marked for maintenance"
                                                                           : "not under maintenance";
         if (!one.facts) continue;
-        listeners[one.name] = listeners_json(one);
+        listeners[one.name] = listener_rows(one);
         versions[one.name] = json::object{
             {"rabbitmq_name", one.facts->product},
             {"rabbitmq_version", one.facts->version},
-            {"erlang_version", ""}};
+            {"erlang_version", ""},
+            {"leveret_version", one.facts->leveret_version}};
     }
     json::object out{
         {"alarms", std::move(alarms)},

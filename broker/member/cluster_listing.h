@@ -19,4 +19,7 @@ namespace lvt::broker {
     const std::string& cluster_name, const std::vector<MemberFacts>& members,
     const std::optional<ClusterStatus>& cluster);
 
+/// Lists the open ports of a member, which must have facts, in RabbitMQ's form.
+[[nodiscard]] boost::json::array listener_rows(const MemberFacts& member);
+
 }  // namespace lvt::broker

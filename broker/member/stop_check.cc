@@ -22,7 +22,7 @@ constexpr Milliseconds kStopProbeInterval{100};
 std::optional<std::uint64_t> replica_progress(const MemberSaid::Told& reply) {
     boost::system::error_code error;
     const boost::json::value parsed = boost::json::parse(reply.text, error);
-    if (reply.code != 0 || error || !parsed.is_object()) return std::nullopt;
+    if (reply.code != 200 || error || !parsed.is_object()) return std::nullopt;
     const boost::json::object& row = parsed.get_object();
     const auto* const state = row.if_contains("Raft State");
     if (state == nullptr || *state == "receive_snapshot") return std::nullopt;
@@ -76,13 +76,10 @@ void StopCheck::run(std::vector<MemberFacts> cluster, Done done) {
 }
 
 void StopCheck::probe(const std::shared_ptr<Check>& check, Probe probe) {
-    const boost::json::object question{
-        {"verb", "shard_status"},
-        {"args", boost::json::object{{"shard", id_text(probe.shard)}, {"stored", true}}}};
     --probe.attempts;
     members_.ask(
-        InquiryKind::control,
-        boost::json::serialize(question),
+        InquiryKind::http,
+        shard_question(probe.shard),
         probe.member,
         [this, check, probe](const std::vector<MemberSaid>& replies) {
             if (replies.empty()) return finish_probe(*check);

@@ -123,13 +123,21 @@ constexpr std::string_view kMqttColumns =
     "peer_host peer_port ssl ssl_protocol ssl_cipher timeout recv_oct send_oct connected_at";
 
 constexpr CtlVerb kMqttVerbs[] = {
-    {{"list_mqtt_connections", "[--no-table-headers] [<column> ...]", 0, kAnyNumber},
+    {{"list_mqtt_connections",
+      "[--verbose] [--no-table-headers] [<column> ...]",
+      0,
+      kAnyNumber,
+      "verbose"},
      {VerbGroup::clients, "Lists MQTT connections", "client_id"},
      "Listing MQTT connections ...",
      {.run = [](VerbContext& context) { return list_connections_of(context, "MQTT"); },
       .columns = kMqttColumns,
       .columns_shown = 2}},
-    {{"list_web_mqtt_connections", "[--no-table-headers] [<column> ...]", 0, kAnyNumber},
+    {{"list_web_mqtt_connections",
+      "[--verbose] [--no-table-headers] [<column> ...]",
+      0,
+      kAnyNumber,
+      "verbose"},
      {VerbGroup::clients, "Lists Web MQTT connections", "client_id"},
      "Listing Web MQTT connections ...",
      {.run = [](VerbContext& context) { return list_connections_of(context, "Web MQTT"); },
@@ -151,7 +159,7 @@ constinit const Feature kMqttFeature {
         .is_wanted =
             [](const ApplicationOptions& options) {
                 return !options.config.protocol("mqtt").listeners.empty() ||
-                       wants_cluster(options.config);
+                       wants_cluster(options.config) || options.load_config;
             },
 #ifndef LEVERET_WITHOUT_MQTT
     .make_service = make_mqtt_service, .inner_lanes = 1,

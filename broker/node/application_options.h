@@ -38,6 +38,9 @@ struct ApplicationOptions {
     /// These two are null if `leveret ctl` may not control the log.
     std::function<void(std::optional<LogLevel>)> set_log_level;
     std::function<void()> rotate_logs;
+    /// Reads the configuration again, for `rabbitmq-plugins`. Without this function, plugins open
+    /// their ports only at a start.
+    std::function<Result<Config>()> load_config;
     /// The node serves no client and looks for no cluster until `leveret ctl start_app`.
     bool app_stopped = false;
     /// With `serve --isolated`, the stored links wait for an operator.
@@ -56,6 +59,11 @@ struct ApplicationOptions {
     unsigned kit_node = 0;
     /// The node serves `leveret ctl` in this directory, unless it is empty.
     std::filesystem::path control_directory;
+
+    /// It is empty if the node has no control socket.
+    const std::filesystem::path& socket_directory() const {
+        return control_socket ? config.data_dir : control_directory;
+    }
 };
 
 }  // namespace lvt::broker

@@ -58,9 +58,11 @@ ClientPorts::ClientPorts(NodeParts& node)
       admission_(node.config.pre_login_connections_max, node.clock, node.log) {}
 
 Result<void> ClientPorts::listen(
-    const std::vector<ListenAddress>& addresses, bool tls, const Protocol& protocol) {
+    const std::vector<ListenAddress>& addresses, bool tls, const Protocol& protocol,
+    const std::string& id) {
     const Config& config = node_.config;
     if (addresses.empty()) return {};
+    const std::lock_guard lock(ports_mutex_);
     const TlsConfig& tls_config = protocol.tls ? *protocol.tls : config.tls;
     if (tls && !tls_.contains(tls_config.key)) {
         auto context = TlsContext::load(tls_config, node_.clock, node_.log);
@@ -71,6 +73,7 @@ Result<void> ClientPorts::listen(
         const HandshakeOptions options{config.tls_handshake_timeout, config.certificate_login};
         handshakes_ = std::make_unique<HandshakeThread>(
             options, admission_, node_.clock, connection_log_, node_.fail);
+        if (!lanes_.empty()) start_handshakes();
     }
     for (std::size_t i = 0; i < addresses.size(); ++i) {
         // The port refuses clients until the node is a member and has imported its definitions.
@@ -79,7 +82,7 @@ Result<void> ClientPorts::listen(
             config.port_to_bind(addresses[i].port),
             std::max(config.tcp.backlog, 1024),
             tls,
-            wants_cluster(config) || !config.load_definitions.empty(),
+            !node_.has_opened && (wants_cluster(config) || !config.load_definitions.empty()),
             descriptor_shares(open_files_max()).clients_end,
             socket_options(config),
             protocol.make_session};
@@ -89,10 +92,24 @@ Result<void> ClientPorts::listen(
             const auto key = listener_key(config, protocol.keys + (tls ? ".ssl." : ".tcp."), i);
             return Error{ErrorKind::invalid, key + ": " + listener.error().message};
         }
-        ports_.push_back({*listener, protocol, tls ? tls_[tls_config.key] : nullptr});
+        const Port& port =
+            ports_.emplace_back(*listener, protocol, tls ? tls_[tls_config.key] : nullptr, id);
+        // A port that is added later takes on the state of the others.
+        if (is_accepting_ && !is_suspended_)
+            port.listener->start([this, &port](int fd) { accept(port, fd); });
+        else if (node_.has_opened)
+            port.listener->suspend();
         if (protocol.name == "amqp") amqp_listeners_.push_back(*listener);
     }
     return {};
+}
+
+void ClientPorts::close_port(const std::string& id) {
+    const std::lock_guard lock(ports_mutex_);
+    std::erase_if(ports_, [&id](const Port& port) {
+        if (port.id == id) port.listener->close();
+        return port.id == id;
+    });
 }
 
 void ClientPorts::make_lanes() {
@@ -117,7 +134,10 @@ void ClientPorts::make_lanes() {
 
 void ClientPorts::start() {
     for (const auto& lane : lanes_) lane->start();
-    if (!handshakes_) return;
+    if (handshakes_) start_handshakes();
+}
+
+void ClientPorts::start_handshakes() {
     handshakes_->start([this](Arrival arrival) {
         node_.thread->loop().post(
             [this, arrival = std::move(arrival)]() mutable { hand_over(std::move(arrival)); });
@@ -257,7 +277,8 @@ std::size_t ClientPorts::connection_count() const {
 }
 
 void ClientPorts::describe(NodeDescription& out) const {
-    for (const auto& [listener, protocol, tls] : ports_) {
+    const std::lock_guard lock(ports_mutex_);
+    for (const auto& [listener, protocol, tls, id] : ports_) {
         const std::string& name = protocol.name;
         if (protocol.is_web)
             out.ports.push_back(

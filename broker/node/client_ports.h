@@ -11,8 +11,10 @@
 
 #include <atomic>
 #include <functional>
+#include <list>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <vector>
 
@@ -54,10 +56,13 @@ public:
 
     explicit ClientPorts(NodeParts& node);
 
-    /// Binds ports, which accept clients whenever the node does. It must be called before
-    /// make_lanes(). The error's text names the key, unless Protocol::keys is empty.
+    /// Binds ports, which accept clients whenever the node does. The error's text names the
+    /// key, unless Protocol::keys is empty. `id` names the ports for close_port().
     [[nodiscard]] Result<void> listen(
-        const std::vector<ListenAddress>& addresses, bool tls, const Protocol& protocol);
+        const std::vector<ListenAddress>& addresses, bool tls, const Protocol& protocol,
+        const std::string& id = {});
+    /// Its connections stay.
+    void close_port(const std::string& id);
     /// These may be changed until make_lanes().
     SessionOptions& session_options() { return session_options_; }
     /// Requires NodeParts::watch.
@@ -99,7 +104,10 @@ private:
         std::shared_ptr<Listener> listener;
         Protocol protocol;
         std::shared_ptr<TlsContext> tls;
+        std::string id;
     };
+
+    void start_handshakes();
 
     void accept_clients();
     void accept(const Port& port, int fd);
@@ -120,7 +128,9 @@ private:
     std::map<std::string, std::shared_ptr<TlsContext>> tls_;
     /// It is null unless a port needs it.
     std::unique_ptr<HandshakeThread> handshakes_;
-    std::vector<Port> ports_;
+    /// The core's thread holds it to change `ports_` or `tls_`, which describe() reads on any thread.
+    mutable std::mutex ports_mutex_;
+    std::list<Port> ports_;
     std::vector<std::shared_ptr<Listener>> amqp_listeners_;
     bool is_accepting_ = false;
     bool is_suspended_ = false;

@@ -60,7 +60,7 @@ Result<void> HttpService::bind_port(const std::optional<ListenAddress>& address,
 }
 
 http::Server& HttpService::add_server(http::ServerOptions options, http::Handler& handler) {
-    options.memory = parts_.memory;
+    if (!options.memory) options.memory = parts_.memory;
     return *servers_.emplace_back(
         std::make_unique<http::Server>(parts_.loop, parts_.clock, std::move(options), handler));
 }
@@ -141,7 +141,8 @@ void HttpService::suspend() {
 
 void HttpService::stop() {
     if (handshakes_) handshakes_->stop_and_join();
-    parts_.loop.stop();
+    // The replies that are ready are written first, such as the one to `leveret ctl stop`.
+    parts_.loop.post([&loop = parts_.loop] { loop.stop(); });
     if (thread_.joinable()) thread_.join();
 }
 

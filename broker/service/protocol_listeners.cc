@@ -2,12 +2,14 @@
 
 #include "broker/websocket/websocket_session.h"
 
+#include <algorithm>
+
 namespace lvt::broker {
 
 Result<void> listen_for_protocol(
     NodeContext& node, const std::string& name, const SessionFactory& make_session,
     WebSocketOptions web) {
-    const ProtocolPorts& ports = node.config.protocol(name);
+    ProtocolPorts& ports = node.config.protocols[name];
     web.path = ports.web_path;
     web.connections_max = ports.web_connections_max;
     const ClientPorts::Protocol plain{
@@ -24,12 +26,27 @@ Result<void> listen_for_protocol(
         .is_web = true,
         .tls = &ports.web_tls,
         .yields_memory = true};
-    for (const ProtocolListener& one : ports.listeners) {
+    const auto open = [&node, plain, wrapped](const ProtocolListener& one) -> Result<void> {
         const Result<void> bound =
-            node.clients.listen({one.address}, one.tls, one.is_web ? wrapped : plain);
-        if (bound.has_error())
-            return Error{ErrorKind::invalid, one.key + ": " + bound.error().message};
-    }
+            node.clients.listen({one.address}, one.tls, one.is_web ? wrapped : plain, one.key);
+        if (bound.has_value()) return {};
+        return Error{ErrorKind::invalid, one.key + ": " + bound.error().message};
+    };
+    for (const ProtocolListener& one : ports.listeners) LVT_TRY(open(one));
+    node.protocol_ports[name] = [&node, &current = ports.listeners, open](
+                                    const std::vector<ProtocolListener>& wanted) -> Result<void> {
+        std::erase_if(current, [&](const ProtocolListener& one) {
+            if (std::ranges::contains(wanted, one.key, &ProtocolListener::key)) return false;
+            node.clients.close_port(one.key);
+            return true;
+        });
+        for (const ProtocolListener& one : wanted) {
+            if (std::ranges::contains(current, one.key, &ProtocolListener::key)) continue;
+            LVT_TRY(open(one));
+            current.push_back(one);
+        }
+        return {};
+    };
     return {};
 }
 

@@ -28,7 +28,7 @@ NodeDescription NodeContext::describe() const {
 }
 
 ToldFacts NodeContext::facts() const {
-    ToldFacts out{{}, config.server.product, config.server.version};
+    ToldFacts out{{}, config.server.product, config.server.version, LEVERET_VERSION};
     const NodeDescription description = describe();
     for (const PortDescription& port : description.ports) {
         if (port.protocol.empty()) continue;
@@ -53,7 +53,7 @@ ToldFacts NodeContext::facts() const {
     out.disk_alarm = watch->alarm().disk;
     out.accepts_clients = clients.is_accepting();
     out.listeners_suspended = clients.is_suspended();
-    out.under_maintenance = control && control->under_maintenance();
+    out.under_maintenance = is_under_maintenance;
     if (storage_watch) {
         out.storage_problems = storage_watch->problems();
         if (storage_watch->is_stalled()) out.cannot_serve = out.storage_problems.front();

@@ -2,11 +2,13 @@
 // docs/internals/extending.md shows how to add one.
 #pragma once
 
-#include "broker/control/broker_control.h"
 #include "broker/management/api/management_api.h"
+#include "broker/management/api/node_facts.h"
+#include "broker/management/views/pid_names.h"
 #include "broker/member/cluster_member.h"
 #include "broker/metrics/exposition.h"
 #include "broker/node/client_ports.h"
+#include "protocol/base/owned_fd.h"
 
 namespace lvt::broker {
 
@@ -71,20 +73,27 @@ struct NodeContext : NodeParts {
 
     // A service adds to these no later than in attach().
 
-    ControlVerbs verbs;
     std::vector<MetricSource> metrics;
+    /// Each function opens and closes the ports of a protocol, so that it has the given ones.
+    std::map<std::string, std::function<Result<void>(std::vector<ProtocolListener>)>>
+        protocol_ports;
     SharedParts parts;
     /// The key is the first byte of the messages that a service sends with Core::relay(). The
     /// function runs within a turn, and must not call the core.
     std::map<std::uint8_t, std::function<void(const Relayed&)>> relay_subscribers;
     /// These run on the core's thread when its loop has ended, also after a failure.
     std::vector<std::function<void()>> on_core_exit;
-    /// Serves a socket whose HTTP client needs no login. Any thread may call it. It may be null.
-    std::function<void(OwnedFd)> serve_http_owner;
+    /// Serves a socket whose HTTP client needs no login. `peer` becomes http::Request::peer. Any
+    /// thread may call it.
+    std::function<void(OwnedFd, std::string_view peer)> serve_http_owner;
+    /// This is the HTTP API. It is set in attach().
+    http::Handler* api = nullptr;
 
     std::vector<std::unique_ptr<Service>> services;
-    /// It is set after attach(), if the node has a control socket or is embedded.
-    std::unique_ptr<BrokerControl> control;
+    /// These name the connections and channels of this start.
+    const PidNames pids = PidNames::of_process(config.node_name, clock.now().wall);
+    /// The node accepts no clients until `leveret ctl revive`. The core's thread owns this.
+    bool is_under_maintenance = false;
 };
 
 }  // namespace lvt::broker

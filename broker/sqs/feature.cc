@@ -41,15 +41,24 @@ void adapt_sqs_to_tests(Config& config, bool is_exposed) {
     if (is_exposed && !sqs.keys_only) sqs.accepts_any_key = true;
 }
 
+ControlReply explain_sqs_key(VerbContext& context, const ControlFailure& failure) {
+    return failure.status == 404 ? explain_user(context, failure) : failure;
+}
+
 constexpr CtlVerb kSqsVerbs[] = {
     {{"add_sqs_key", "[--vhost <vhost>] <username> <access_key> <secret_key>", 3, 3},
      {VerbGroup::access, "Adds an SQS access key for a user", "worker ACCESSKEY secret-key"},
      "Adding an SQS key for user \"{0}\" in vhost \"{vhost}\" ...",
-     {.sends = "vhost args given", .bare_errors = "Virtual host '"}},
+     {.route = "PUT /ctl/sqs-keys/{vhost}/{1}",
+      .sends = "user=0 secret=2",
+      .explain = explain_sqs_key,
+      .bare_errors = "Virtual host '"}},
     {{"delete_sqs_key", "[--vhost <vhost>] <access_key>", 1, 1},
      {VerbGroup::access, "Deletes an SQS access key", "ACCESSKEY"},
      "Deleting key \"{0}\" of SQS in vhost \"{vhost}\" ...",
-     {.sends = "vhost args given", .bare_errors = "Virtual host '"}},
+     {.route = "DELETE /ctl/sqs-keys/{vhost}/{0}",
+      .explain = explain_definition,
+      .bare_errors = "Virtual host '"}},
 };
 
 }  // namespace
@@ -64,7 +73,7 @@ constinit const Feature kSqsFeature{
     .adapt_to_tests = adapt_sqs_to_tests,
     .verbs = [] { return std::span<const CtlVerb>(kSqsVerbs); },
 #ifndef LEVERET_WITHOUT_SQS
-    .control_verbs = sqs_control_verbs,
+    .socket_routes = sqs_socket_routes,
     // A member handles the requests that others forward, even without a port of its own.
     .is_wanted =
         [](const ApplicationOptions& options) {

@@ -18,6 +18,6 @@ struct SqsConfig {
 
 extern const Feature kSqsFeature;
 std::unique_ptr<Service> make_sqs_server(NodeContext& node);
-std::vector<ControlVerb> sqs_control_verbs();
+std::vector<std::span<const Endpoint>> sqs_socket_routes();
 
 }  // namespace lvt::broker

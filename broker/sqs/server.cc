@@ -1,9 +1,10 @@
 #include "broker/sqs/server.h"
 
 #include "broker/auth/public_password.h"
-#include "broker/control/verb_groups.h"
+#include "broker/management/api/management_api.h"
 #include "broker/sqs/feature.h"
 #include "broker/sqs/wire/peer_message.h"
+#include "protocol/base/json_fields.h"
 
 #include <utility>
 
@@ -16,29 +17,27 @@ constexpr std::size_t kSqsConnectionsMax = 4096;
 /// This fits a batch of one megabyte in which every character is escaped as six.
 constexpr std::uint64_t kSqsBodyBytesMax = 6 * 1024 * 1024 + 64 * 1024;
 
-void add_sqs_key(const ControlRequest& request) {
-    if (!request.require_vhost()) return;
-    const sqs::AccessKey key{request.word(1), request.word(2), request.word(0)};
-    if (!request.topology().find_user(key.user))
-        return fail_for_user(request, key.user, Wording::users);
+void add_sqs_key(const CallPtr& call) {
+    const sqs::AccessKey key{
+        call->names[1], string_field(call->body, "secret"), string_field(call->body, "user")};
+    if (!call->topology().find_user(key.user)) return call->not_found();
     if (key.id.empty() || key.secret.empty())
-        return request.fail("An access key and its secret have at least one character", kExitData);
-    commit_changes(request, {sqs::put_access_key(request.vhost(), key)});
+        return call->bad_request("An access key and its secret have at least one character");
+    call->put({sqs::put_access_key(call->vhost, key)}, true);
 }
 
-void delete_sqs_key(const ControlRequest& request) {
-    if (!request.require_vhost()) return;
-    commit_changes(
-        request,
-        {sqs::delete_access_key(request.vhost(), request.word(0))},
-        ChangeDefinitions::Require::present);
+void delete_sqs_key(const CallPtr& call) {
+    call->remove(sqs::delete_access_key(call->vhost, call->names[1]));
 }
+
+constexpr Endpoint kSqsKeyRoutes[] = {
+    {http::Verb::put, "/ctl/sqs-keys/{vhost}/{key}", Access::socket, add_sqs_key},
+    {http::Verb::del, "/ctl/sqs-keys/{vhost}/{key}", Access::socket, delete_sqs_key},
+};
 
 }  // namespace
 
-ControlVerbs sqs_control_verbs() {
-    return {{"add_sqs_key", add_sqs_key}, {"delete_sqs_key", delete_sqs_key}};
-}
+std::vector<std::span<const Endpoint>> sqs_socket_routes() { return {kSqsKeyRoutes}; }
 
 std::unique_ptr<Service> make_sqs_server(NodeContext& node) {
     return std::make_unique<SqsServer>(node);
@@ -46,7 +45,8 @@ std::unique_ptr<Service> make_sqs_server(NodeContext& node) {
 
 SqsServer::SqsServer(NodeContext& node)
     : HttpService(
-          node, node.clock, {"sqs", node.config.http_ports.at("sqs"), {"", "sqs"}, {"", "sqss"}}),
+          node, node.clock,
+          {"sqs", node.config.http_ports.at("sqs"), {"http/sqs", "sqs"}, {"https/sqs", "sqss"}}),
       node_(node),
       timer_(node.thread->loop(), [this] {
           endpoint_->on_timer();

@@ -78,7 +78,11 @@ constexpr std::string_view kStompColumns =
     "peer_host peer_port ssl ssl_protocol ssl_cipher timeout recv_oct send_oct connected_at";
 
 constexpr CtlVerb kStompVerbs[] = {
-    {{"list_stomp_connections", "[--no-table-headers] [<column> ...]", 0, kAnyNumber},
+    {{"list_stomp_connections",
+      "[--verbose] [--no-table-headers] [<column> ...]",
+      0,
+      kAnyNumber,
+      "verbose"},
      {VerbGroup::clients, "Lists STOMP connections"},
      "Listing STOMP connections ...",
      {.run = [](VerbContext& context) { return list_connections_of(context, "STOMP"); },
@@ -104,7 +108,7 @@ constinit const Feature kStompFeature{
     .verbs = [] { return std::span<const CtlVerb>(kStompVerbs); },
     .is_wanted =
         [](const ApplicationOptions& options) {
-            return !options.config.protocol("stomp").listeners.empty();
+            return !options.config.protocol("stomp").listeners.empty() || options.load_config;
         },
 #ifndef LEVERET_WITHOUT_STOMP
     .make_service = make_stomp_service,

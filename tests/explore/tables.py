@@ -78,7 +78,7 @@ def field_kinds(code):
 def routes():
     """No table has the fields that a route reads, so they come from the source of its handler."""
     found = []
-    for file in sorted([*(ROOT / "broker/management").rglob("*_controller.cc"),
+    for file in sorted([*(ROOT / "broker").rglob("*_controller.cc"),
                         *ROOT.glob("broker/*/endpoints.cc")]):
         text = source(str(file.relative_to(ROOT)))
         constants = dict(re.findall(r'string_view (\w+)\s*=\s*"([^"]*)"', text))

@@ -58,7 +58,7 @@ void Node::start(const Node* member) {
     const std::string address = fmt::format("127.0.0.1:{}", member->host.port(kPeerService));
     parts().member->server().join(address, [this](const ClusterOutcome& outcome) {
         if (outcome.kind != ClusterOutcome::Kind::done) return;
-        application_->control("start_app", {}, [](const ControlAnswer&) {});
+        application_->call_route(http::Verb::put, "/ctl/app", {}, [](const auto&) {});
     });
 }
 

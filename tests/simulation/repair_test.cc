@@ -253,7 +253,8 @@ private:
             require(!node.host.disk.unreadable.empty(), "a repair reports only real losses");
             for (const std::uint64_t number : node.host.disk.unreadable)
                 machine.local->ledger.exempt(number);
-            node.application().control("discard_damaged_messages", {}, [](const ControlAnswer&) {});
+            node.application().call_route(
+                http::Verb::del, "/ctl/damaged-messages", {}, [](const auto&) {});
         }
         if (node.status().leads_all_members) check_voters(node.status());
     }

@@ -23,7 +23,7 @@ SEES = {
 }
 BELOW_BROKER = {"protocol", "storage", "cluster"}
 # A feature has a service, keys and verbs.
-FEATURE = {"service", "control", "node", "ctl", "config"}
+FEATURE = {"service", "node", "management", "ctl", "config"}
 BROKER_SEES = {
     "config": set(),
     "auth": {"config"},
@@ -40,15 +40,14 @@ BROKER_SEES = {
     "logins": FEATURE | {"net", "core", "auth", "config"},
     "websocket": {"session", "core"},
     "stomp": FEATURE | {"session", "core", "auth", "config"},
-    "mqtt": FEATURE | {"management", "session", "core", "auth", "config"},
-    "testkit": FEATURE | {"sqs", "links", "management", "net", "session", "core"},
+    "mqtt": FEATURE | {"session", "core", "auth", "config"},
+    "testkit": FEATURE | {"sqs", "links", "net", "session", "core"},
     "amqp_client": {"net", "core"},
     "ctl": {"net", "core", "auth", "config", "amqp_client", "links"},
     "bench": {"amqp_client", "config"},
     "node": {"management", "net", "amqp", "session", "core", "auth", "config"},
-    "member": {"node", "ctl", "management", "net", "core", "config"},
-    "control": {"member", "node", "ctl", "management", "links", "net", "core", "auth", "config"},
-    "service": {"control", "member", "node", "management", "http", "websocket", "metrics", "net", "core",
+    "member": {"node", "management", "net", "core", "config"},
+    "service": {"member", "node", "management", "http", "websocket", "metrics", "net", "core",
                 "config"},
     "include": set(),
 }
@@ -73,7 +72,7 @@ BANNED = [
     ("the system's randomness", re.compile(r"\brandom_device\b"),
      ("protocol/base/random.cc", "tests/", "bench/")),
     ("a thread", re.compile(r"\bstd::j?thread\b(?!::id)"),
-     ("broker/net/", "storage/", "broker/app/", "broker/node/", "broker/member/", "broker/control/",
+     ("broker/net/", "storage/", "broker/app/", "broker/node/", "broker/member/",
       "broker/service/", "broker/bench/", "broker/ctl/", "tests/", "bench/",
       "broker/client/worker", "broker/client/network_host", "broker/links/runtime/link_runner", "broker/logins/worker_pool")),
     ("a sleep", re.compile(r"\b(sleep_for|sleep_until|usleep|nanosleep)\b|(?<![\w.>:])sleep\s*\("),

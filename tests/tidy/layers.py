@@ -19,7 +19,7 @@ from house_rules import files_below, without_comments_and_strings
 LAYERS = {
     "broker/core": "message api record queue matching topology commit peer context delivery "
                    "stream replication remote definitions methods failover admin .",
-    "broker/app": "services . test_broker library process",
+    "broker/app": "routes services . test_broker library process",
     "broker/config": "host . syntax keys load",
     "broker/management": "json views api controllers",
     "broker/net": "io tls accept lanes peer",

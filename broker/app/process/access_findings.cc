@@ -38,9 +38,10 @@ struct RunningBroker {
 RunningBroker ask_running_broker(const Config& config, bool is_upgrade) {
     constexpr Milliseconds kTimeout{30'000};
     if (config.data_dir.empty()) return {};
-    Result<ControlClient> client = ControlClient::connect(config.data_dir);
+    Result<ControlClient> client =
+        ControlClient::connect(config.data_dir, config.management.path_prefix);
     if (client.has_error()) return {};
-    const auto reply = client->ask("export_definitions", {}, kTimeout);
+    const auto reply = client->ask("GET /definitions", {}, kTimeout);
     if (reply.has_error() || !reply->is_object()) return {{}, is_upgrade};
     return {reply->get_object(), is_upgrade};
 }

@@ -160,9 +160,9 @@ std::string_view minor_version(std::string_view version) {
 bool runs_another_version(const std::filesystem::path& data_dir) {
     Result<ControlClient> client = ControlClient::connect(data_dir);
     if (client.has_error()) return false;
-    const auto status = client->ask("status", {}, kStatusTimeout);
-    if (status.has_error() || !status->is_object()) return false;
-    const std::string running = string_field(status->get_object(), "leveret_version");
+    const auto status = client->ask("GET /ctl/status", {}, kStatusTimeout);
+    if (status.has_error()) return status.error().status == 404;
+    const std::string running = string_field(*status, "leveret_version");
     return minor_version(running) != minor_version(LEVERET_VERSION);
 }
 
@@ -379,7 +379,7 @@ std::vector<Finding> examine(const Config& config, bool isolated) {
         findings.push_back(examine_members(config));
     const bool is_upgrade = runs && runs_another_version(config.data_dir);
     if (is_upgrade) examine_upgrade(config, findings);
-    if (runs) examine_running_definitions(config.data_dir, findings);
+    if (runs) examine_running_definitions(config, findings);
     for (std::string& warning : examine_access(config, is_upgrade))
         findings.push_back({FindingKind::warning, std::move(warning)});
     findings.push_back(examine_clock(config));

@@ -75,12 +75,11 @@ private:
 
 }  // namespace
 
-void examine_running_definitions(
-    const std::filesystem::path& data_dir, std::vector<Finding>& findings) {
-    Result<ControlClient> client = ControlClient::connect(data_dir);
+void examine_running_definitions(const Config& config, std::vector<Finding>& findings) {
+    Result<ControlClient> client =
+        ControlClient::connect(config.data_dir, config.management.path_prefix);
     if (client.has_error()) return;
-    const auto exported =
-        client->ask("export_definitions", {{"args", boost::json::array()}}, kExportTimeout);
+    const auto exported = client->ask("GET /definitions", {}, kExportTimeout);
     if (exported.has_error()) return;
     SystemRandom random;
     const Result<ReadDefinitions> definitions =

@@ -3,14 +3,13 @@
 #pragma once
 
 #include "broker/app/process/finding.h"
+#include "broker/config/config.h"
 
-#include <filesystem>
 #include <vector>
 
 namespace lvt::broker {
 
 /// Finds nothing unless a broker runs on the directory.
-void examine_running_definitions(
-    const std::filesystem::path& data_dir, std::vector<Finding>& findings);
+void examine_running_definitions(const Config& config, std::vector<Finding>& findings);
 
 }  // namespace lvt::broker

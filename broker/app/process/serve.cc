@@ -82,14 +82,15 @@ struct Ended {
 };
 
 Ended serve_once(
-    const Config& config, bool isolated, SpdlogSink& log, RecentLog& recent_log, bool app_stopped,
-    MainLoop& main_loop, Background& background) {
+    Config& config, const ConfigArguments& arguments, SpdlogSink& log, RecentLog& recent_log,
+    bool app_stopped, MainLoop& main_loop, Background& background) {
     ApplicationOptions options;
     options.config = config;
     options.log = &recent_log;
     options.control_socket = true;
     options.app_stopped = app_stopped;
-    options.isolated = isolated;
+    options.isolated = arguments.isolated;
+    options.load_config = [&arguments] { return load_process_config(arguments); };
     // Peer discovery learns late that the configuration is wrong.
     std::atomic<int> exit_code{kFailedExitCode};
     std::atomic<bool> rejoin{false};
@@ -119,6 +120,8 @@ Ended serve_once(
     const bool rejoins = rejoin;
     if (!restart && !rejoins) notify_service_manager("STOPPING=1");
     (*application)->stop();
+    // A restart within the process keeps the ports that plugins have opened or closed.
+    config.protocols = (*application)->config().protocols;
     if (rejoins) return {0, true, true};
     if ((*application)->failed()) return {exit_code.load()};
     return {0, restart.load()};
@@ -162,8 +165,8 @@ int run_serve(const ConfigArguments& arguments) {
     MainLoop main_loop(
         arguments.until_input_ends ? STDIN_FILENO : -1, [&log] { (*log)->reopen(); });
     for (bool app_stopped = false;;) {
-        const Ended ended = serve_once(
-            *config, arguments.isolated, **log, recent_log, app_stopped, main_loop, background);
+        const Ended ended =
+            serve_once(*config, arguments, **log, recent_log, app_stopped, main_loop, background);
         if (ended.exit_code != 0) pid_file.restore();
         if (!ended.restart) return ended.exit_code;
         app_stopped = !ended.rejoin;

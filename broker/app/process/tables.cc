@@ -76,6 +76,9 @@ std::string_view access_name(Access access) {
             return "visible_vhost";
         case Access::policymaker:
             return "policymaker";
+        case Access::socket:
+        case Access::members:
+            break;
     }
     return {};
 }

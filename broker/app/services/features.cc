@@ -1,5 +1,6 @@
 #include "broker/app/services/features.h"
 
+#include "broker/app/routes/node_operations.h"
 #include "broker/config/keys/key_rules.h"
 #include "broker/management/api/oauth_login.h"
 #include "broker/management/controllers/endpoints.h"
@@ -69,10 +70,16 @@ constinit const Feature kHttpApiFeature{
     .key_rules = management_key_rules,
 #ifndef LEVERET_WITHOUT_HTTP_API
     .compile_config = check_web_page_login,
-    .routes = all_endpoints,
+#endif
+    .socket_routes = socket_routes,
+    .routes =
+        [] {
+            std::vector<std::span<const Endpoint>> routes = all_endpoints();
+            routes.insert(routes.begin(), replica_routes());
+            return routes;
+        },
     .make_service = make_management_server,
     .inner_lanes = 1,
-#endif
 };
 
 constinit const Feature kMetricsFeature{
@@ -89,10 +96,12 @@ constinit const Feature kMetricsFeature{
 };
 
 // In a build without links, the service only warns about the stored ones.
-constinit const Feature kLinksFeature {
-    .name = "links", .title = "shovels and no federation", .option = "LEVERET_LINKS",
+constinit const Feature kLinksFeature{
+    .name = "links",
+    .title = "shovels and no federation",
+    .option = "LEVERET_LINKS",
     .plugins = kLinkPlugins,
-#if !defined(LEVERET_WITHOUT_HTTP_API) && !defined(LEVERET_WITHOUT_LINKS)
+#ifndef LEVERET_WITHOUT_LINKS
     .routes = [] { return std::vector{link_endpoints()}; },
 #endif
     .make_service = make_link_service,

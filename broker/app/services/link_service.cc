@@ -1,7 +1,6 @@
 // LinkService runs a node's shovels and federation links.
 #include "broker/app/services/features.h"
 #include "broker/config/host/data_dir.h"
-#include "broker/control/link_control.h"
 #include "broker/links/link_kinds.h"
 #include "broker/links/runtime/link_supervisor.h"
 #include "broker/management/json/global_parameters.h"
@@ -76,7 +75,6 @@ public:
         if (node_.member) join(*node_.member, parts);
         links_ = std::make_unique<LinkSupervisor>(std::move(parts));
         node_.parts.add(*links_);
-        std::ranges::move(link_control_verbs(*links_), std::back_inserter(node_.verbs));
         node_.metrics.emplace_back(std::bind_front(&LinkService::add_metrics, this));
         node_.watch->set_link_bytes([this] { return links_->memory_bytes(); });
         node_.watch->set_spilled_bytes([this] { return links_->spilled_bytes(); });

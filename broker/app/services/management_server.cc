@@ -1,8 +1,9 @@
 // ManagementServer runs the HTTP API on a thread of its own, between its listeners and the core.
 #include "broker/app/services/features.h"
 #include "broker/auth/public_password.h"
+#include "broker/config/host/machine.h"
 #include "broker/config/load/load_config.h"
-#include "broker/control/replica_requests.h"
+#include "broker/management/api/counted_json.h"
 #include "broker/management/api/oauth_login.h"
 #include "broker/management/api/slice_queue.h"
 #include "broker/member/cluster_listing.h"
@@ -26,6 +27,7 @@ ApiOptions api_options(const Config& config, const PasswordRule& passwords) {
     options.version = config.server.version;
     options.data_dir = config.data_dir.string();
     options.passwords = passwords;
+    options.keeps_default_user = config.keeps_default_user;
     options.no_passwords = config.management.no_passwords;
     options.admits_remote_guest = takes_internal_passwords(config) &&
                                   !std::ranges::contains(config.loopback_users, kPublicUser);
@@ -61,10 +63,18 @@ public:
             options.unasked_body_bytes_max,
             node_.http_memory->limit_bytes() / 2 / options.connections_max);
         add_server(options, *api_);
-        // The control socket has a server of its own, whose connections other clients cannot use up.
-        node_.serve_http_owner = [this, &server = add_server(options, *api_)](OwnedFd socket) {
-            loop().post([&server, socket = std::move(socket)]() mutable {
-                server.adopt(std::move(socket), {"control socket", true, true});
+        node_.api = api_.get();
+        // Other clients cannot use up the connections or the memory of the control socket.
+        static const auto kMachineMemory = std::make_shared<http::MemoryBudget>(
+            definitions_memory_max(memory_available_bytes()), "a share of the machine's memory");
+        http::ServerOptions own;
+        own.memory = kMachineMemory;
+        node_.serve_http_owner = [this, &server = add_server(own, *api_)](
+                                     OwnedFd socket, std::string_view name) {
+            loop().post([&server,
+                         socket = std::move(socket),
+                         peer = http::Peer{std::string(name), true, true}]() mutable {
+                server.adopt(std::move(socket), std::move(peer));
             });
         };
         if (!node_.member) return;
@@ -73,7 +83,7 @@ public:
     }
 
     void start() override {
-        const bool has_socket = node_.control && node_.control->has_socket();
+        const bool has_socket = !node_.options.socket_directory().empty();
         if (!all().empty() || has_socket || node_.member) start_thread("http");
     }
 
@@ -95,7 +105,7 @@ private:
                 node.message_clock,
                 node.log,
                 random_,
-                PidNames{config.node_name, 0},
+                node.pids,
                 *caller_,
                 thread.authenticator(),
                 [this](std::function<void()> slice) { slices_->add(std::move(slice)); },
@@ -106,12 +116,6 @@ private:
                         node.cluster_status(), node.config.node_name, node.facts());
                 },
                 node.members(),
-                make_replica_requests(
-                    *node.core,
-                    thread,
-                    node.members(),
-                    config.node_name,
-                    [&node] { return node.cluster_status(); }),
                 std::bind_front(&StopCheck::run, stop_check_.get()),
                 node.parts},
             node.routes);

@@ -79,8 +79,7 @@ public:
 
     void start() override {
         started_ = node_.clock.now();
-        pids_ = node_.control ? node_.control->pids()
-                              : PidNames::of_process(node_.config.node_name, started_.wall);
+        pids_ = node_.pids;
         http::ServerOptions options;
         options.connections_max = kScraperConnectionsMax;
         options.body_bytes_max = 0;

@@ -92,9 +92,17 @@ bool authorise(const CallPtr& call, Access access) {
     const bool enters = call->vhost.empty() || !call->find_vhost() || visitor.administrator ||
                         call->may_enter(call->vhost);
     if (access == Access::open) return true;
+    if (access == Access::socket || access == Access::members) {
+        const bool is_member = access == Access::members && call->for_member && visitor.owner;
+        if (call->is_from_socket() || is_member) return true;
+        call->not_found();
+        return false;
+    }
     if (!check(visitor.manager, "Not management user")) return false;
     switch (access) {
         case Access::open:
+        case Access::socket:
+        case Access::members:
         case Access::manager:
             return true;
         case Access::monitor:

@@ -82,6 +82,8 @@ struct ApiOptions {
     bool no_passwords = false;
     /// The settings let the internal user guest log in from other machines.
     bool admits_remote_guest = false;
+    /// An import keeps the user guest. See Config::keeps_default_user.
+    bool keeps_default_user = false;
     /// It is the reply to GET /api/auth if the web page logs in with OAuth 2, and else empty.
     std::string oauth_login;
     /// The web page may connect to these sources besides its broker. Each follows a space.
@@ -128,7 +130,7 @@ struct Api {
     /// All members of the cluster (node_facts.h); a node without one is alone.
     std::function<std::vector<MemberFacts>()> member_facts;
     Members members;
-    ReplicaRequests operate_replicas;
+
     /// Lists the queues that would be unavailable without this node, given the cluster's members.
     std::function<void(std::vector<MemberFacts>, std::function<void(boost::json::array)>)>
         critical_queues;

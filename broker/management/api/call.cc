@@ -239,7 +239,8 @@ std::optional<amqp::Table> Call::table_field(std::string_view key) {
 }
 
 void Call::administer(AdminRequest request, std::function<void(const AdminReply&)> changed) {
-    if (auto* const change = std::get_if<ChangeDefinitions>(&request)) change->user = visitor.name;
+    if (auto* const change = std::get_if<ChangeDefinitions>(&request))
+        change->user = is_from_socket() ? kCommandLineUser : visitor.name;
     api.administer(
         std::move(request),
         [self = shared_from_this(), changed = std::move(changed)](const AdminReply& reply) {
@@ -248,6 +249,8 @@ void Call::administer(AdminRequest request, std::function<void(const AdminReply&
                     return changed(reply);
                 case AdminOutcome::not_found:
                     return self->not_found();
+                case AdminOutcome::exists:
+                    return self->conflict(reply.text);
                 case AdminOutcome::no_such_user:
                     return self->bad_request("no_such_user");
                 case AdminOutcome::no_such_vhost:

@@ -46,6 +46,11 @@ struct Visitor {
     static Visitor the_owner();
 };
 
+/// This is http::Request::peer for the clients of the control socket.
+inline constexpr std::string_view kControlPeer = "control socket";
+/// As in RabbitMQ, events name this user for the changes that come from the control socket.
+inline constexpr const char* kCommandLineUser = "rmq-cli";
+
 /// On the core's thread, but for what is said otherwise. Answered exactly once.
 class Call : public std::enable_shared_from_this<Call> {
 public:
@@ -71,6 +76,13 @@ public:
     std::shared_ptr<const ExchangeParts> exchange_parts;
     /// Held while the answer is made, by those that need much memory for it.
     TurnQueue::Turn turn;
+
+    const Topology& topology() const { return api.core.topology(); }
+    /// The broker's owner asks through the control socket. The restrictions of ports do not apply.
+    bool is_from_socket() const { return visitor.owner && request.peer == kControlPeer; }
+    /// RabbitMQ's tools accept no body in the reply to a change, so a client must ask for a report
+    /// (RFC 7240).
+    bool wants_report() const { return request.header("prefer").contains("return=representation"); }
 
     /// Others are asked too.
     bool is_of_all() const { return api.members.ask && !for_member; }
@@ -103,6 +115,9 @@ public:
     void text(std::string json);
     void fail(unsigned status, std::string_view error, std::string_view reason);
     void bad_request(std::string_view reason) { fail(400, "bad_request", reason); }
+    void conflict(std::string_view reason) { fail(409, "conflict", reason); }
+    void internal_error(std::string_view reason) { fail(500, "internal_error", reason); }
+    void unavailable(std::string_view reason) { fail(503, "service_unavailable", reason); }
     void refuse_login(std::string_view reason) { fail(401, "not_authorized", reason); }
     void refuse(std::string_view reason) { fail(401, "not_authorised", reason); }
     /// As RabbitMQ says it where management.restrictions.operator_policy_changes.disabled.

@@ -68,7 +68,7 @@ http::MakeResponse read_definitions_of(Call& call, ImportScope scope) {
     try {
         call.definitions = read_definitions(
             text,
-            scope == ImportScope::vhost ? call.vhost : "/",
+            scope == ImportScope::vhost ? call.vhost : call.query.text("vhost", "/"),
             call.api.random,
             call.api.options.passwords,
             scope,
@@ -85,6 +85,13 @@ http::MakeResponse read_definitions_of(Call& call, ImportScope scope) {
 bool are_unicode(const std::vector<std::string>& names) {
     return std::ranges::all_of(
         names, [](const std::string& name) { return json_text(name) == std::string_view(name); });
+}
+
+/// The path prefix exists for proxies, so the clients of a local socket need not know it.
+void add_missing_prefix(http::Request& request, const std::string& prefix) {
+    if (request.trusted && request.target.starts_with("/api/") &&
+        !request.target.starts_with(prefix + "/api/"))
+        request.target.insert(0, prefix);
 }
 
 http::Response not_found_response() {
@@ -146,6 +153,7 @@ http::Respond ManagementApi::with_policy(
 }
 
 void ManagementApi::admit(http::Request head, std::function<void()> proceed, http::Respond refuse) {
+    add_missing_prefix(head, api_.options.path_prefix);
     refuse = with_policy(head, with_configured_headers(std::move(refuse), api_.options));
     auto found = find(head, refuse);
     if (!found) return;
@@ -205,6 +213,7 @@ bool ManagementApi::show_page(const http::Request& request, const http::Respond&
 }
 
 void ManagementApi::handle(http::Request request, http::Respond respond) {
+    add_missing_prefix(request, api_.options.path_prefix);
     respond = with_configured_headers(std::move(respond), api_.options);
     if (show_page(request, respond)) return;
     respond = with_policy(request, std::move(respond));
@@ -286,7 +295,8 @@ void ManagementApi::begin(CallPtr call, const Choice& choice, http::MakeResponse
     }
     auto run = [call, fault = std::move(fault), choice] {
         const Access access = choice.endpoint->access;
-        if (access != Access::open && !call->for_member) ++call->api.attempts->succeeded;
+        if (access != Access::open && !call->for_member && !call->visitor.owner)
+            ++call->api.attempts->succeeded;
         if (!authorise(call, access)) return;
         if (choice.vhost_place >= 0 && !call->find_vhost()) return call->no_such_vhost();
         if (fault) return call->respond(fault);

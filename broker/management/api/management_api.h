@@ -22,6 +22,8 @@ enum class Access : unsigned char {
     vhost,          // any, and permissions in the virtual host
     visible_vhost,  // as vhost, or monitoring
     policymaker,    // policymaker, and permissions in the virtual host
+    socket,         // a client of the control socket
+    members,        // that, or another member
 };
 
 /// What a body holds: parsed before the call runs.

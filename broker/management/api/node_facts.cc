@@ -110,6 +110,7 @@ std::string encode_node_facts(const ToldFacts& facts) {
         {"clock", facts.clock_ms},
         {"product", facts.product},
         {"version", facts.version},
+        {"leveret_version", facts.leveret_version},
         {"links", json::array(facts.links.begin(), facts.links.end())}};
     for (const Number& one : kNumbers) out[one.key] = facts.*one.member;
     encode_storage_facts(facts, out);
@@ -148,6 +149,7 @@ std::optional<ToldFacts> decode_node_facts(std::string_view text_given) {
     decode_storage_facts(*from, out);
     out.product = string_field(*from, "product");
     out.version = string_field(*from, "version");
+    out.leveret_version = string_field(*from, "leveret_version");
     out.links = fact_ids(*from, "links");
     out.diverged_shards = fact_ids(*from, "diverged_shards");
     out.dispensable = fact_ids(*from, "dispensable");

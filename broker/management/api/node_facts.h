@@ -21,6 +21,7 @@ struct StoredCommit {
 struct ToldFacts : NodeFacts {
     std::string product;
     std::string version;
+    std::string leveret_version = {};
     /// Its system clock, in milliseconds since 1970.
     std::uint64_t clock_ms = 0;
     /// The clock that measures TTLs and delays, in the same unit; 0 if it is not known yet.

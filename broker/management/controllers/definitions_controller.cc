@@ -108,10 +108,10 @@ void import(const CallPtr& call) {
     const ApiOptions& options = call->api.options;
     Result<ReadDefinitions>& definitions = *call->definitions;
     if (definitions.has_error()) return call->bad_request(definitions.error().message);
-    if (options.operator_policies_fixed &&
+    if (options.operator_policies_fixed && !call->is_from_socket() &&
         std::ranges::any_of(definitions->commands, changes_operator_policies))
         return call->refuse_operator_policies();
-    if (definitions->is_export && call->visitor.name != "guest")
+    if (definitions->is_export && call->visitor.name != "guest" && !options.keeps_default_user)
         remove_factory_guest(call->api.core.topology(), *definitions);
     for (const std::string& line : definitions->ignored)
         call->api.log.log(LogLevel::warning, "{}", line);
@@ -123,8 +123,7 @@ void import(const CallPtr& call) {
         if (!fault.empty()) return call->bad_request(fault);
         json::array warnings = import_warnings(ignored, reply);
         if (warnings.empty()) return call->done(204);
-        // RabbitMQ's tools accept only 204, so the list is sent only on request (RFC 7240).
-        if (call->request.header("prefer").find("return=representation") != std::string_view::npos)
+        if (call->wants_report())
             return call->value(json::object{{"warnings", std::move(warnings)}});
         call->done(204, {{"x-import-warnings", std::to_string(ignored.size() + skipped.size())}});
     };

@@ -21,7 +21,6 @@ std::span<const Endpoint> permission_endpoints();
 std::span<const Endpoint> policy_endpoints();
 std::span<const Endpoint> queue_endpoints();
 std::span<const Endpoint> message_endpoints();
-std::span<const Endpoint> replica_endpoints();
 std::span<const Endpoint> session_endpoints();
 std::span<const Endpoint> user_endpoints();
 std::span<const Endpoint> vhost_endpoints();
@@ -33,7 +32,6 @@ inline std::vector<std::span<const Endpoint>> all_endpoints() {
         health_endpoints(),
         deprecated_endpoints(),
         log_endpoints(),
-        replica_endpoints(),
         queue_endpoints(),
         message_endpoints(),
         exchange_endpoints(),

@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cmath>
 #include <optional>
 
 namespace lvt::broker {
@@ -55,16 +56,21 @@ std::optional<Milliseconds> time_unit(std::string_view word) {
 
 /// None of the TLS listeners' certificates ends within that time.
 void check_certificates(const CallPtr& call) {
-    std::int32_t within = 0;
+    constexpr double kWithinMax = 1e6;
+    double within = 0;
     const std::string& number = call->names[0];
-    const auto parsed = std::from_chars(number.data(), number.data() + number.size(), within);
-    if (parsed.ec != std::errc() || parsed.ptr != number.data() + number.size())
+    const auto parsed = std::from_chars(
+        number.data(), number.data() + number.size(), within, std::chars_format::fixed);
+    if (parsed.ec != std::errc() || parsed.ptr != number.data() + number.size() ||
+        std::isnan(within))
         return call->bad_request("Invalid expiration value.");
     const auto unit = time_unit(call->names[1]);
     if (!unit)
         return call->bad_request(
             "Time unit not recognised. Supported units: days, weeks, months, years.");
-    const Milliseconds limit = call->api.clock.now().wall + *unit * within;
+    const Milliseconds limit =
+        call->api.clock.now().wall + std::chrono::duration_cast<Milliseconds>(
+                                         *unit * std::clamp(within, -kWithinMax, kWithinMax));
     json::array expired;
     for (const CertificateInUse& one : call->api.node_facts().certificates)
         if (one.not_after < limit) expired.emplace_back(one.file);
@@ -90,11 +96,14 @@ void check_protocol(const CallPtr& call) {
     // One protocol has several names.
     std::string wanted = listener_name_of(call->names[0]);
     if (wanted == "amqp091" || wanted == "amqp0.9.1" || wanted == "amqp0-9-1") wanted = "amqp";
-    if (wanted == "amqps" || wanted == "tls" || wanted == "ssl") wanted = "amqp/ssl";
-    if (wanted.starts_with("web-")) wanted.insert(0, "http/");
+    if (wanted == "amqps" || wanted == "amqp091/ssl" || wanted == "amqp/tls" || wanted == "tls" ||
+        wanted == "ssl")
+        wanted = "amqp/ssl";
+
     json::array protocols;
     for (const ListeningAt& one : call->api.node_facts().listeners) {
-        if (one.protocol == wanted) return pass(call, {{"protocol", wanted}});
+        if (one.protocol == wanted || one.protocol == "http/" + wanted)
+            return pass(call, {{"protocol", one.protocol}});
         protocols.emplace_back(one.protocol);
     }
     fail(
@@ -202,11 +211,12 @@ void check_connection_limit(const CallPtr& call) {
 void check_cluster_size(const CallPtr& call) {
     const auto online = std::ranges::count_if(call->api.member_facts(), &MemberFacts::running);
     const std::uint32_t target = call->api.options.target_cluster_size;
-    if (online >= target) return pass(call);
+    const json::object counts{{"online", online}, {"target", target}};
+    if (online >= target) return pass(call, call->wants_report() ? counts : json::object());
     fail(
         call,
         fmt::format("target cluster size not reached: {} of {} nodes are online", online, target),
-        {{"online", online}, {"target", target}});
+        counts);
 }
 
 void check_storage(const CallPtr& call) {

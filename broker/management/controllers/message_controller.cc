@@ -93,6 +93,7 @@ public:
               [seen, base](std::size_t at, json::object& out) {
                   const MessagePreview& one = seen->messages[at];
                   out["position"] = base + one.position;
+                  out["sequence"] = one.position;
                   out["payload_bytes"] = one.body_bytes;
                   out["delivery_count"] = one.delivery_count;
                   out["published_at"] = one.message->published_at_ms();

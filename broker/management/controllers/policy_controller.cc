@@ -86,7 +86,7 @@ void put_if_permitted(const CallPtr& call, const PutPolicy& policy) {
 
 void put_policy_from(
     const CallPtr& call, const json::object& given, const Bytes& name, bool of_operator) {
-    if (of_operator && call->api.options.operator_policies_fixed)
+    if (of_operator && call->api.options.operator_policies_fixed && !call->is_from_socket())
         return call->refuse_operator_policies();
     PutPolicy policy;
     policy.vhost = call->vhost;
@@ -119,7 +119,7 @@ void put_policy(const CallPtr& call) {
 
 template <bool OfOperator>
 void delete_policy(const CallPtr& call) {
-    if (OfOperator && call->api.options.operator_policies_fixed)
+    if (OfOperator && call->api.options.operator_policies_fixed && !call->is_from_socket())
         return call->refuse_operator_policies();
     call->remove(DeletePolicy{call->vhost, call->names[1], OfOperator});
 }
@@ -166,7 +166,13 @@ void put_link_parameter(
             fmt::format("user \"{}\" may not connect to vhost \"{}\"", call->visitor.name, vhost));
     }
     const auto& stored = call->api.core.topology().global_parameters();
-    call->put(std::move(change.commands), stored.contains(global_name(parameter).value_or("")));
+    const bool existed = stored.contains(global_name(parameter).value_or(""));
+    call->administer(
+        ChangeDefinitions{std::move(change.commands)},
+        [call, existed, warnings = json_texts(change.warnings)](const AdminReply&) {
+            if (call->wants_report()) return call->value(json::object{{"warnings", warnings}});
+            call->done(existed ? 204 : 201);
+        });
 }
 
 void put_parameter(const CallPtr& call) {
@@ -202,7 +208,8 @@ void put_parameter(const CallPtr& call) {
 
 void delete_parameter(const CallPtr& call) {
     if (is_restricted(*call, call->names[0])) return call->refuse("Not administrator user");
-    if (call->names[0] == kOperatorPolicyComponent && call->api.options.operator_policies_fixed)
+    if (call->names[0] == kOperatorPolicyComponent && call->api.options.operator_policies_fixed &&
+        !call->is_from_socket())
         return call->refuse_operator_policies();
     auto deletion = parameter_deletion({call->vhost, call->names[0], call->names[2]});
     deletion ? call->remove(std::move(*deletion)) : call->not_found();

@@ -100,16 +100,18 @@ void hand_over(
             administer(one, [](const AdminReply&) {});
             continue;
         }
-        const boost::json::object question{
-            {"verb", "hand_over_shard"},
-            {"args",
-             boost::json::object{{"shard", id_text(one.shard)}, {"node", id_text(one.to)}}}};
+        const std::string target =
+            fmt::format("/api/ctl/shards/{}/leader/{}", id_text(one.shard), id_text(one.to));
         members.ask(
-            InquiryKind::control,
-            boost::json::serialize(question),
+            InquiryKind::http,
+            owner_question(http::Verb::put, target),
             shard->second.server,
             [](const std::vector<MemberSaid>&) {});
     }
+}
+
+std::string shard_question(NodeId shard) {
+    return owner_question(http::Verb::get, "/api/ctl/shards/" + id_text(shard));
 }
 
 std::string id_text(NodeId id) { return fmt::format("{:016x}", id.value()); }

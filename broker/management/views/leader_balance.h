@@ -29,4 +29,7 @@ void hand_over(
 /// Returns ID 0 if the text is malformed.
 [[nodiscard]] cluster::NodeId id_of(std::string_view text);
 
+/// Returns the question for InquiryKind::http that asks a member about its replica of the shard.
+[[nodiscard]] std::string shard_question(cluster::NodeId shard);
+
 }  // namespace lvt::broker

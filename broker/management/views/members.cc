@@ -45,6 +45,16 @@ std::string encode(const MemberRequest& request) {
     return json::serialize(out);
 }
 
+std::string owner_question(http::Verb verb, std::string target, json::object body) {
+    return encode(
+        {.verb = std::string(name_of(verb)),
+         .target = std::move(target),
+         .user = "node",
+         .owner = true,
+         .reason = {},
+         .body = std::move(body)});
+}
+
 std::optional<MemberRequest> decode_member_request(std::string_view text) {
     const json::value value = parse_nested_json(text);
     const json::object* const from = value.if_object();

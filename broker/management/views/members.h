@@ -20,8 +20,6 @@ namespace lvt::broker {
 
 /// Frozen on the wire (cluster/transport/inquiry.h).
 enum class InquiryKind : std::uint8_t {
-    /// A request of the control socket, {"verb", "args"}; the code is ctl's exit code, the text the value or what is wrong.
-    control = 1,
     /// A MemberRequest; the code is the status, the text the body.
     http = 2,
     /// The question is empty, and the text is that of encode_link_statuses().
@@ -58,12 +56,6 @@ struct Members {
     }
 };
 
-/// It gets the result of a request about replicas, or else an error text.
-using ReplicaDone = std::function<void(boost::json::value result, const std::string& error)>;
-/// It runs a verb of `rabbitmq-queues`, with the arguments of the control socket.
-using ReplicaRequests =
-    std::function<void(const std::string& verb, const boost::json::object& args, ReplicaDone done)>;
-
 /// A request of the HTTP API that a user has made at another member.
 struct MemberRequest {
     /// "GET", "PUT", "POST", "DELETE".
@@ -82,6 +74,9 @@ struct MemberRequest {
     bool operator==(const MemberRequest&) const = default;
 };
 [[nodiscard]] std::string encode(const MemberRequest& request);
+/// Encodes a request that this node makes for itself, with the rights of the broker's owner.
+[[nodiscard]] std::string owner_question(
+    http::Verb verb, std::string target, boost::json::object body = {});
 /// Its verb; a version that does not know one asks for nothing that changes.
 [[nodiscard]] http::Verb verb_of(std::string_view name);
 [[nodiscard]] std::string_view name_of(http::Verb verb);

@@ -4,12 +4,14 @@
 #include "broker/ctl/control_client.h"
 #include "broker/ctl/control_server.h"
 #include "broker/ctl/run_ctl.h"
+#include "broker/http/server.h"
 #include "broker/net/io/event_loop.h"
 
 #include <boost/json.hpp>
 #include <gtest/gtest.h>
 #include <unistd.h>
 
+#include <array>
 #include <map>
 #include <sstream>
 #include <thread>
@@ -18,46 +20,53 @@
 namespace lvt::broker {
 namespace json = boost::json;
 
-/// A broker's answers without a broker.
-class Answers final : public ControlHandler {
+inline json::object listener_row(const char* host, int port) {
+    return {{"interface", host}, {"port", port}, {"protocol", "amqp"}, {"purpose", "AMQP 0-9-1"}};
+}
+
+/// A broker's answers without a broker. A route is written as in "GET /users".
+class Answers final : public http::Handler {
 public:
-    void control(const std::string& verb, const json::object& args, Done done) override {
-        if (verb != "status") requests.emplace_back(verb, args);
-        if (const auto given = answers.find(verb); given != answers.end())
-            return done(given->second);
-        if (verb == "status") return done({status, "", 0});
-        if (verb == "list_queues" && args.at("vhost") != "/")
-            return done(ControlAnswer::refusal("Virtual host 'nope' does not exist", 65));
-        if (verb == "list_queues") return done({queues, "", 0});
-        if (verb == "list_connections")
-            return done(
-                {json::array{
-                     {{"user", "guest"},
-                      {"peer_host", "127.0.0.1"},
-                      {"peer_port", 4711},
-                      {"state", "running"}}},
-                 "",
-                 0});
-        if (verb == "list_users")
-            return done(
-                {json::array{{{"user", "guest"}, {"tags", json::array{"administrator"}}}}, "", 0});
-        if (verb == "list_vhosts") return done({json::array{{{"name", "/"}}}, "", 0});
-        if (verb == "ping" || verb == "await_startup") return done({true, "", 0});
-        done(ControlAnswer::refusal("unknown verb", 64));
+    void handle(http::Request request, http::Respond respond) override {
+        constexpr std::array kMethods{"GET ", "HEAD ", "PUT ", "POST ", "DELETE "};
+        std::string path = request.target.substr(0, request.target.find('?'));
+        path.pop_back();
+        const std::string route =
+            kMethods.at(static_cast<std::size_t>(request.verb)) + path.substr(4);
+        if (route != "GET /ctl/status")
+            requests.emplace_back(
+                route,
+                request.body.empty() ? json::object() : json::parse(request.body).as_object());
+        const auto [code, body] = answer_to(route);
+        respond([code, body] { return http::Response{code, {}, {}, json::serialize(body)}; });
     }
 
-    /// What was asked but for `status`. The client's thread reads it when it has its answer.
+    struct Answer {
+        unsigned status = 200;
+        json::value body;
+    };
+
+    Answer answer_to(const std::string& route) const {
+        if (const auto given = answers.find(route); given != answers.end()) return given->second;
+        if (route == "GET /ctl/status") return {200, status};
+        if (route == "POST /ctl/list/queues/%2F") return {200, queues};
+        if (route == "GET /vhost-limits/%2F" || route == "GET /vhost-limits/v")
+            return {200, json::array()};
+        return {404, json::object{{"reason", "Not Found"}}};
+    }
+
+    /// What was asked but for the status. The client's thread reads it when it has its answer.
     std::vector<std::pair<std::string, json::object>> requests;
     /// Come before what is written here.
-    std::map<std::string, ControlAnswer> answers;
+    std::map<std::string, Answer> answers;
     json::object status{
         {"node", "rabbit@h"},
         {"version", "3.13.7"},
         {"pid", 1},
-        {"alarms", json::array{}},
+        {"started", true},
         {"memory_bytes", 126900000},
         {"connections", 2},
-        {"listeners", json::array{{{"host", "[::]"}, {"port", 5672}, {"protocol", "amqp"}}}}};
+        {"listeners", json::array{listener_row("::", 5672)}}};
     json::array queues{
         {{"name", "qa"},
          {"messages", 3},
@@ -86,7 +95,8 @@ protected:
     }
 
     void start() {
-        auto server = ControlServer::listen(loop_, clock_, directory_, answers_, log_);
+        const auto serve = [this](OwnedFd socket) { http_.adopt(std::move(socket), {}); };
+        auto server = ControlServer::listen(loop_, clock_, directory_, log_, {serve, serve});
         ASSERT_TRUE(server.has_value()) << server.error().message;
         server_ = std::move(*server);
         thread_ = std::thread([this] { loop_.run(); });
@@ -95,7 +105,17 @@ protected:
         loop_.stop();
         if (thread_.joinable()) thread_.join();
         server_.reset();
+        http_.close();
     }
+
+    void answer(const std::string& route, json::value body, unsigned status = 200) {
+        answers_.answers[route] = {status, std::move(body)};
+    }
+    void refuse(const std::string& route, const char* reason, unsigned status) {
+        answer(route, json::object{{"reason", reason}}, status);
+    }
+    /// Returns the body of the last request.
+    std::string asked() const { return json::serialize(answers_.requests.back().second); }
 
     /// Runs `words` as the program's command line; answers the exit code.
     int run(std::vector<std::string> words, const char* program = "rabbitmqctl") {
@@ -115,6 +135,7 @@ protected:
     Answers answers_;
     SystemClock clock_;
     EventLoop loop_;
+    http::Server http_{loop_, clock_, {}, answers_};
     std::unique_ptr<ControlServer> server_;
     std::thread thread_;
     std::ostringstream out_;

@@ -8,16 +8,12 @@ namespace {
 
 using NodeVerbs = RunCtl;
 
-json::array words_of(const std::pair<std::string, json::object>& request) {
-    return request.second.at("args").as_array();
-}
-
 TEST_F(NodeVerbs, SetClusterName) {
-    answers_.answers["set_cluster_name"] = {true, {}, 0};
+    answer("PUT /cluster-name", true);
     start();
     EXPECT_EQ(run({"set_cluster_name", "foo"}), 0);
     EXPECT_EQ(out(), "Setting cluster name to foo ...\n");
-    EXPECT_EQ(words_of(answers_.requests.back()), json::array{"foo"});
+    EXPECT_EQ(asked(), R"({"name":"foo"})");
     EXPECT_EQ(run({"--formatter", "json", "set_cluster_name", "foo"}), 0);
     EXPECT_EQ(out(), "{\"node\":\"rabbit@h\",\"result\":\"ok\"}\n");
     EXPECT_EQ(run({"set_cluster_name"}), 64);
@@ -25,13 +21,12 @@ TEST_F(NodeVerbs, SetClusterName) {
 }
 
 TEST_F(NodeVerbs, Parameters) {
-    answers_.answers["set_parameter"] =
-        ControlAnswer::refusal("Validation failed\n\ncomponent federation not found\n", 69);
-    answers_.answers["list_parameters"] = {
-        json::array{
-            {{"component", "vhost-limits"}, {"name", "limits"}, {"value", "{\"max-queues\":5}"}}},
-        {},
-        0};
+    refuse("POST /definitions", "component federation not found", 400);
+    answer(
+        "GET /parameters",
+        json::parse(
+            R"([{"vhost": "/", "component": "vhost-limits", "name": "limits", "value": {"max-queues": 5}},
+        {"vhost": "v", "component": "shovel", "name": "s", "value": {}}])"));
     start();
     EXPECT_EQ(run({"set_parameter", "federation", "local_username", "\"guest\""}), 69);
     EXPECT_EQ(
@@ -47,10 +42,9 @@ TEST_F(NodeVerbs, Parameters) {
 }
 
 TEST_F(NodeVerbs, FeatureFlags) {
-    answers_.answers["list_feature_flags"] = {
-        json::array{{{"name", "quorum_queue"}, {"state", "enabled"}, {"stability", "stable"}}},
-        {},
-        0};
+    answer(
+        "GET /feature-flags",
+        json::array{{{"name", "quorum_queue"}, {"state", "enabled"}, {"stability", "stable"}}});
     start();
     EXPECT_EQ(run({"list_feature_flags"}), 0);
     EXPECT_EQ(out(), "Listing feature flags ...\nname\tstate\nquorum_queue\tenabled\n");
@@ -65,11 +59,11 @@ TEST_F(NodeVerbs, FeatureFlags) {
 }
 
 TEST_F(NodeVerbs, LogLevel) {
-    answers_.answers["set_log_level"] = {true, {}, 0};
+    answer("PUT /ctl/log/level/debug", true);
     start();
     EXPECT_EQ(run({"set_log_level", "debug"}), 0);
     EXPECT_EQ(out(), "Setting log level to \"debug\" ...\n");
-    EXPECT_EQ(words_of(answers_.requests.back()), json::array{"debug"});
+
     EXPECT_EQ(run({"set_log_level", "bogus"}), 69);
     EXPECT_EQ(
         err(),
@@ -78,8 +72,8 @@ TEST_F(NodeVerbs, LogLevel) {
 }
 
 TEST_F(NodeVerbs, RabbitmqUpgradeDrainsAndRevives) {
-    answers_.answers["enter_maintenance"] = {true, {}, 0};
-    answers_.answers["revive"] = {true, {}, 0};
+    answer("PUT /ctl/maintenance", true);
+    answer("DELETE /ctl/maintenance", true);
     start();
     EXPECT_EQ(run({"drain"}, "rabbitmq-upgrade"), 0);
     EXPECT_EQ(
@@ -94,8 +88,7 @@ TEST_F(NodeVerbs, RabbitmqUpgradeDrainsAndRevives) {
 }
 
 TEST_F(NodeVerbs, AwaitOnlineNodes) {
-    answers_.answers["cluster_status"] = {
-        json::object{{"running_nodes", json::array{"rabbit@h"}}}, {}, 0};
+    answer("GET /ctl/cluster", json::object{{"running_nodes", json::array{"rabbit@h"}}});
     start();
     EXPECT_EQ(run({"await_online_nodes", "1"}), 0);
     EXPECT_EQ(

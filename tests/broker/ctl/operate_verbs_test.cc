@@ -4,25 +4,15 @@
 namespace lvt::broker {
 namespace {
 
-class OperateVerbs : public RunCtl {
-protected:
-    /// The last request's arguments as JSON.
-    std::string asked() const { return json::serialize(answers_.requests.back().second); }
-    void answer(const std::string& verb, json::value value) {
-        answers_.answers[verb] = {value, "", 0};
-    }
-    void refuse(const std::string& verb, const std::string& text, int code) {
-        answers_.answers[verb] = ControlAnswer::refusal(text, code);
-    }
-};
+using OperateVerbs = RunCtl;
 
 TEST_F(OperateVerbs, PurgeQueue) {
-    answer("purge_queue", 3);
-    answer("list_vhost_limits", json::array());
+    answer("DELETE /ctl/queues/v/qa/contents", 3);
+    answer("DELETE /ctl/queues/%2F/qa/contents", 3);
     start();
     EXPECT_EQ(run({"purge_queue", "qa", "-p", "v"}), 0);
     EXPECT_EQ(out(), "Purging queue 'qa' in vhost 'v' ...\n");
-    EXPECT_EQ(asked(), R"({"vhost":"v","queue":"qa"})");
+
     EXPECT_EQ(run({"--formatter", "json", "purge_queue", "qa"}), 0);
     EXPECT_EQ(out(), "{\"node\":\"rabbit@h\",\"result\":\"ok\"}\n");
     EXPECT_EQ(run({"purge_queue"}), 64);
@@ -33,36 +23,34 @@ TEST_F(OperateVerbs, PurgeQueue) {
 }
 
 TEST_F(OperateVerbs, PurgeOfNothing) {
-    refuse("purge_queue", "not_found", 69);
     start();
     EXPECT_EQ(run({"-q", "purge_queue", "nope"}), 69);
     EXPECT_EQ(err(), "Error:\nnot_found\n");
 }
 
 TEST_F(OperateVerbs, DeleteQueue) {
-    answer("delete_queue", 7);
+    answer("DELETE /ctl/queues/%2F/qa", 7);
     start();
     EXPECT_EQ(run({"delete_queue", "qa", "-e", "--if-unused"}), 0);
     EXPECT_EQ(
         out(),
         "Deleting queue 'qa' on vhost '/' if queue is empty and if queue is unused ...\n"
         "Queue was successfully deleted with 7 ready messages\n");
-    EXPECT_EQ(asked(), R"({"vhost":"/","queue":"qa","if_empty":true,"if_unused":true})");
+    EXPECT_EQ(asked(), R"({"if_empty":true,"if_unused":true})");
     EXPECT_EQ(run({"delete_queue", "qa", "--formatter", "json"}), 0);
     EXPECT_EQ(out(), "{\"message\":\"Queue was successfully deleted with 7 ready messages\"}\n");
 }
 
 TEST_F(OperateVerbs, Route) {
-    answer("route", {{"queue_count", 2}, {"queues", json::array{"audit", "orders"}}});
+    for (const char* const route : {"POST /exchanges/v/events/route", "POST /exchanges/%2F//route"})
+        answer(route, {{"queue_count", 2}, {"queues", json::array{"audit", "orders"}}});
     start();
     EXPECT_EQ(run({"route", "-p", "v", "events", "order.new", R"({"urgent": 1})"}), 0);
     EXPECT_EQ(
         out(),
         "Checking where exchange 'events' in vhost 'v' sends a message with routing key "
         "'order.new' ...\nqueue\naudit\norders\n");
-    EXPECT_EQ(
-        asked(),
-        R"({"vhost":"v","exchange":"events","routing_key":"order.new","headers":{"urgent":1}})");
+    EXPECT_EQ(asked(), R"({"properties":{"headers":{"urgent":1}},"routing_key":"order.new"})");
     EXPECT_EQ(run({"-q", "--no-table-headers", "route", "", "orders"}), 0);
     EXPECT_EQ(out(), "audit\norders\n");
     EXPECT_EQ(run({"route", "events", "k", "[1]"}), 65);
@@ -70,45 +58,66 @@ TEST_F(OperateVerbs, Route) {
 }
 
 TEST_F(OperateVerbs, RouteToMoreQueuesThanAreListed) {
-    answer("route", {{"queue_count", 900}, {"queues", json::array{"a"}}});
+    answer(
+        "POST /exchanges/%2F/events/route", {{"queue_count", 900}, {"queues", json::array{"a"}}});
     start();
     EXPECT_EQ(run({"route", "events", "k"}), 0);
     EXPECT_NE(out().find("a\nThese are the first 1 of 900 queues.\n"), std::string::npos);
 }
 
 TEST_F(OperateVerbs, PeekMessages) {
-    answer(
-        "peek_messages",
-        json::array{
-            {{"position", 7},
-             {"routing_key", "k"},
-             {"redelivered", false},
-             {"payload_bytes", 5},
-             {"payload", "hello"}}});
+    answer("POST /queues/v/q/peek", json::parse(R"({"next": null, "messages": [
+        {"position": 907, "sequence": 7, "routing_key": "k", "redelivered": false, "payload_bytes": 2,
+         "payload": "aP8=", "payload_encoding": "base64",
+         "properties": {"headers":
+             {"x-death": [{"count": 2, "queue": "a", "reason": "expired"}]}}}]})"));
     start();
     EXPECT_EQ(run({"-q", "peek_messages", "-p", "v", "q", "3", "ell"}), 0);
     EXPECT_EQ(
         out(),
-        "position\trouting_key\tredelivered\tpayload_bytes\tpayload\n7\tk\tfalse\t5\thello\n");
-    EXPECT_EQ(asked(), R"({"vhost":"v","queue":"q","count":3,"search":"ell"})");
+        "position\trouting_key\tredelivered\tpayload_"
+        "bytes\tpayload\theaders\tdied\n7\tk\tfalse\t2\th\\xff\t"
+        R"({"x-death":[{"count":2,"queue":"a","reason":"expired"}]})"
+        "\texpired in queue 'a' (2 times)\n");
+    EXPECT_EQ(asked(), R"({"truncate":1000,"from":0,"search":"ell","count":3})");
     EXPECT_EQ(run({"peek_messages", "q", "many"}), 65);
 }
 
+TEST_F(OperateVerbs, DelayedMessages) {
+    answer("POST /exchanges/%2F/e/delayed/peek", json::parse(R"({"next": null, "messages": [
+        {"position": 907, "due_at": 61000, "routing_key": "k", "payload_bytes": 1,
+         "payload": "a", "properties": []}]})"));
+    answer("POST /exchanges/%2F/e/delayed/move", {{"moved", 2}, {"left", 0}});
+    start();
+    EXPECT_EQ(run({"-s", "peek_delayed_messages", "e"}), 0);
+    EXPECT_EQ(out(), "907\t1970-01-01T00:01:01Z\tk\t1\ta\t{}\n");
+    EXPECT_EQ(run({"-q", "drop_delayed_messages", "e", "--positions", "907,908"}), 0);
+    EXPECT_EQ(out(), "dropped\tleft\n2\t0\n");
+    EXPECT_EQ(asked(), R"({"positions":[907,908],"drop":true})");
+    EXPECT_EQ(run({"drop_delayed_messages", "e", "all"}), 0);
+    EXPECT_EQ(asked(), R"({"all":true,"drop":true})");
+    EXPECT_EQ(run({"drop_delayed_messages", "e"}), 65);
+    EXPECT_EQ(run({"drop_delayed_messages", "e", "al"}), 65);
+    EXPECT_EQ(run({"drop_delayed_messages", "e", "all", "--positions", "907"}), 65);
+}
+
 TEST_F(OperateVerbs, MoveAndRetryMessages) {
-    answer("move_messages", {{"moved", 2}, {"left", 0}, {"reason", ""}});
-    answer("retry_messages", {{"moved", 1}, {"left", 1}, {"reason", "not all are dead letters"}});
+    answer("POST /queues/%2F/q/move", {{"moved", 2}, {"left", 0}, {"reason", nullptr}});
+    answer(
+        "POST /queues/%2F/dead/move",
+        {{"moved", 1}, {"left", 1}, {"reason", "not all are dead letters"}});
     start();
     EXPECT_EQ(run({"-q", "move_messages", "q", "to", "2"}), 0);
     EXPECT_EQ(out(), "moved\tleft\n2\t0\n");
-    EXPECT_EQ(asked(), R"({"vhost":"/","queue":"q","to":"to","count":2})");
-    EXPECT_EQ(run({"retry_messages", "q"}), 0);
+    EXPECT_EQ(asked(), R"({"count":2,"to":"to"})");
+    EXPECT_EQ(run({"retry_messages", "dead"}), 0);
     EXPECT_NE(out().find("1\t1\nLeft because not all are dead letters\n"), std::string::npos);
-    EXPECT_EQ(asked(), R"({"vhost":"/","queue":"q"})");
+    EXPECT_EQ(asked(), R"({"where_it_died":true,"all":true})");
     EXPECT_EQ(run({"move_messages", "q"}), 64);
 }
 
 TEST_F(OperateVerbs, CloseConnection) {
-    answer("close_connections", 1);
+    answer("DELETE /ctl/connections", 1);
     start();
     EXPECT_EQ(run({"close_connection", "<rabbit@h.1.2.0>", "go away"}), 0);
     EXPECT_EQ(out(), "Closing connection <rabbit@h.1.2.0>, reason: go away...\n");
@@ -116,9 +125,9 @@ TEST_F(OperateVerbs, CloseConnection) {
 }
 
 TEST_F(OperateVerbs, CloseAllConnections) {
-    answer("close_connections", 1);
+    answer("DELETE /ctl/connections", 1);
     answer(
-        "list_connections",
+        "POST /ctl/list/connections",
         json::array{
             {{"pid", "<a>"}, {"vhost", "/"}},
             {{"pid", "<b>"}, {"vhost", "v"}},
@@ -143,18 +152,18 @@ TEST_F(OperateVerbs, CloseAllConnections) {
 }
 
 TEST_F(OperateVerbs, Tracing) {
-    answer("trace_on", true);
-    answer("trace_off", true);
+    answer("PUT /ctl/tracing/v", true);
+    answer("DELETE /ctl/tracing/%2F", true);
     start();
     EXPECT_EQ(run({"trace_on", "-p", "v"}), 0);
     EXPECT_EQ(out(), "Starting tracing for vhost \"v\" ...\nTrace enabled for vhost v\n");
-    EXPECT_EQ(asked(), R"({"vhost":"v"})");
+
     EXPECT_EQ(run({"trace_off"}), 0);
     EXPECT_EQ(out(), "Stopping tracing for vhost \"/\" ...\nTrace disabled for vhost /\n");
 }
 
 TEST_F(OperateVerbs, MemoryWatermark) {
-    answer("set_vm_memory_high_watermark", true);
+    answer("PUT /ctl/limits/memory", true);
     start();
     EXPECT_EQ(run({"set_vm_memory_high_watermark", "0.5"}), 0);
     EXPECT_EQ(out(), "Setting memory threshold on rabbit@h to 0.5 ...\n");
@@ -174,7 +183,7 @@ TEST_F(OperateVerbs, MemoryWatermark) {
 }
 
 TEST_F(OperateVerbs, DiskLimit) {
-    answer("set_disk_free_limit", true);
+    answer("PUT /ctl/limits/disk", true);
     start();
     EXPECT_EQ(run({"set_disk_free_limit", "100MB"}), 0);
     EXPECT_EQ(out(), "Setting disk free limit on rabbit@h to 100MB bytes ...\n");
@@ -186,7 +195,7 @@ TEST_F(OperateVerbs, DiskLimit) {
 
 TEST_F(OperateVerbs, AStoppedAppTakesFewVerbs) {
     answers_.status["app_running"] = false;
-    answer("start_app", true);
+    answer("PUT /ctl/app", true);
     start();
     EXPECT_EQ(run({"list_queues"}), 64);
     EXPECT_EQ(
@@ -207,7 +216,7 @@ TEST_F(OperateVerbs, AStoppedAppTakesFewVerbs) {
 
 TEST_F(OperateVerbs, ListsInTheWordsOfRabbitmqctl) {
     answer(
-        "list_bindings",
+        "POST /ctl/list/bindings/%2F",
         json::array{
             {{"source_name", ""},
              {"source_kind", "exchange"},
@@ -215,9 +224,9 @@ TEST_F(OperateVerbs, ListsInTheWordsOfRabbitmqctl) {
              {"destination_kind", "queue"},
              {"routing_key", "q"},
              {"arguments", json::array{}}}});
-    answer("list_exchanges", json::array{{{"name", ""}, {"type", "direct"}}});
-    answer("list_channels", json::array{});
-    answer("list_consumers", json::array{});
+    answer("POST /ctl/list/exchanges/%2F", json::array{{{"name", ""}, {"type", "direct"}}});
+    answer("POST /ctl/list/channels", json::array{});
+    answer("POST /ctl/list/consumers/v", json::array{});
     start();
     EXPECT_EQ(run({"list_bindings"}), 0);
     EXPECT_EQ(
@@ -229,15 +238,13 @@ TEST_F(OperateVerbs, ListsInTheWordsOfRabbitmqctl) {
     EXPECT_EQ(out(), "Listing exchanges for vhost / ...\nname\ttype\n\tdirect\n");
     EXPECT_EQ(run({"list_channels"}), 0);
     EXPECT_EQ(out(), "Listing channels ...\n");
-    EXPECT_EQ(
-        asked(),
-        R"({"vhost":"/","columns":["pid","user","consumer_count","messages_unacknowledged"]})");
+    EXPECT_EQ(asked(), R"({"columns":["pid","user","consumer_count","messages_unacknowledged"]})");
     EXPECT_EQ(run({"list_consumers", "-p", "v"}), 0);
     EXPECT_EQ(out(), "Listing consumers in vhost v ...\n");
     EXPECT_EQ(run({"list_queues", "--offline"}), 0);
-    EXPECT_EQ(asked(), R"({"vhost":"/","columns":["name","messages"],"offline":true})");
+    EXPECT_EQ(asked(), R"({"columns":["name","messages"],"offline":true})");
     EXPECT_EQ(run({"list_unresponsive_queues"}), 0);
-    EXPECT_EQ(asked(), R"({"vhost":"/","columns":["name","messages"],"offline":true})");
+    EXPECT_EQ(asked(), R"({"columns":["name","messages"],"offline":true})");
 }
 
 TEST_F(OperateVerbs, TablesInErlangsNotation) {
@@ -254,8 +261,8 @@ TEST_F(OperateVerbs, TablesInErlangsNotation) {
         json::array{"x-tab", "table", json::array(1, {"z", "signedint", -3})},
         json::array{"x-bytes", "binary", json::array{97, 98, 0, 255}},
         json::array{"x-u", "longstr", "ü\"q\\"}};
-    answer("list_queues", json::array{{{"name", "q"}, {"arguments", table}}});
-    answer("list_connections", json::array{{{"protocol", json::array{0, 9, 1}}}});
+    answer("POST /ctl/list/queues/%2F", json::array{{{"name", "q"}, {"arguments", table}}});
+    answer("POST /ctl/list/connections", json::array{{{"protocol", json::array{0, 9, 1}}}});
     start();
     EXPECT_EQ(run({"-s", "list_queues", "arguments"}), 0);
     EXPECT_EQ(
@@ -268,6 +275,17 @@ TEST_F(OperateVerbs, TablesInErlangsNotation) {
 }
 
 TEST_F(OperateVerbs, MoreHealthChecks) {
+    for (const char* const check :
+         {"protocol-listener/amqp",
+          "alarms",
+          "certificate-expiration/7.000000/days",
+          "certificate-expiration/3.500000/days"})
+        answer(std::string("GET /health/checks/") + check, json::object{{"status", "ok"}});
+    answer("GET /health/checks/protocol-listener/mqtt", json::object{{"status", "failed"}}, 503);
+    answer(
+        "GET /health/checks/port-listener/1",
+        json::object{{"status", "failed"}, {"ports", json::array{5672}}},
+        503);
     start();
     EXPECT_EQ(run({"-q", "check_protocol_listener", "amqp"}, "rabbitmq-diagnostics"), 0);
     EXPECT_EQ(out(), "A listener for protocol amqp is running on node rabbit@h.\n");

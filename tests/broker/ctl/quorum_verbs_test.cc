@@ -7,13 +7,6 @@ namespace {
 class QuorumVerbs : public RunCtl {
 protected:
     int ask(std::vector<std::string> words) { return run(std::move(words), "rabbitmq-queues"); }
-    std::string asked() const { return json::serialize(answers_.requests.back().second); }
-    void answer(const std::string& verb, json::value value) {
-        answers_.answers[verb] = {std::move(value), "", 0};
-    }
-    void refuse(const std::string& verb, const std::string& text) {
-        answers_.answers[verb] = ControlAnswer::refusal(text, 69);
-    }
 };
 
 json::object member(std::string_view node, json::value state, json::value index) {
@@ -29,13 +22,12 @@ json::object member(std::string_view node, json::value state, json::value index)
 
 TEST_F(QuorumVerbs, QuorumStatus) {
     answer(
-        "quorum_status",
+        "GET /queues/quorum/%2F/qq/status",
         json::array{
             member("rq1@localhost", "leader", 10),
             member("rq2@h", json::array{"nodedown", "rq2@h"}, "")});
     start();
     EXPECT_EQ(ask({"-q", "quorum_status", "qq", "--formatter", "json"}), 0);
-    EXPECT_EQ(asked(), R"({"vhost":"/","queue":"qq"})");
     EXPECT_EQ(
         out(),
         "[\n"
@@ -52,7 +44,7 @@ TEST_F(QuorumVerbs, QuorumStatus) {
 
 TEST_F(QuorumVerbs, TablesHaveBoxes) {
     answer(
-        "rebalance",
+        "POST /ctl/rebalance",
         json::array(
             1,
             json::array{
@@ -83,7 +75,7 @@ TEST_F(QuorumVerbs, TablesHaveBoxes) {
 
 TEST_F(QuorumVerbs, Peek) {
     answer(
-        "peek",
+        "POST /ctl/queues/%2F/qq/peek",
         json::array{
             json::array{"routing_keys", json::array{"qq"}},
             json::array{"exchange", ""},
@@ -91,14 +83,14 @@ TEST_F(QuorumVerbs, Peek) {
             json::array{"header.x-delivery-count", 0}});
     start();
     EXPECT_EQ(ask({"peek", "qq", "1", "--formatter", "json"}), 0);
-    EXPECT_EQ(asked(), R"({"vhost":"/","queue":"qq","position":1})");
+    EXPECT_EQ(asked(), R"({"position":1})");
     EXPECT_EQ(
         out(),
         R"json({"message":{"exchange":"","header.x-delivery-count":0,"payload (max 64 bytes)":"m0",)json"
         R"("routing_keys":["qq"]},"result":"ok"})"
         "\n");
     EXPECT_EQ(ask({"peek", "qq", "0"}), 64);
-    refuse("peek", "no_message_at_pos");
+    refuse("POST /ctl/queues/%2F/qq/peek", "no_message_at_pos", 503);
     EXPECT_EQ(ask({"peek", "qq", "9"}), 69);
     EXPECT_EQ(err(), "Error:\nTarget queue does not have a message at that position\n");
     EXPECT_EQ(ask({"peek", "qq", "9", "--formatter", "json"}), 69);
@@ -106,19 +98,19 @@ TEST_F(QuorumVerbs, Peek) {
         err(),
         R"({"message":"Target queue does not have a message at that position","result":"error"})"
         "\n");
-    refuse("peek", "not_found");
     EXPECT_EQ(ask({"peek", "-p", "v", "qq", "9"}), 69);
     EXPECT_EQ(err(), "Error:\nTarget queue was not found in virtual host 'v'\n");
 }
 
 TEST_F(QuorumVerbs, Members) {
-    answer("add_member", true);
-    answer("delete_member", true);
-    refuse("reclaim_quorum_memory", "This operation is not applicable to classic queues");
+    answer("POST /queues/quorum/%2F/one/replicas/add", true);
+    answer("DELETE /queues/quorum/%2F/one/replicas/delete", true);
+    refuse(
+        "DELETE /ctl/queues/%2F/c/log", "This operation is not applicable to classic queues", 503);
     start();
     EXPECT_EQ(ask({"add_member", "one", "rq2@localhost"}), 0);
     EXPECT_EQ(out(), "Adding a replica for queue one on node rq2@localhost...\n");
-    EXPECT_EQ(asked(), R"({"vhost":"/","queue":"one","node":"rq2@localhost"})");
+    EXPECT_EQ(asked(), R"({"node":"rq2@localhost"})");
     EXPECT_EQ(ask({"delete_member", "one", "rq2@localhost"}), 0);
     EXPECT_EQ(out(), "Removing a replica of queue one on node rq2@localhost...\n");
     EXPECT_EQ(ask({"reclaim_quorum_memory", "c"}), 69);
@@ -130,14 +122,14 @@ TEST_F(QuorumVerbs, GrowAndShrink) {
     const json::object done{{"vhost", "/"}, {"name", "qq2"}, {"size", 2}, {"result", "ok"}};
     json::object failed = done;
     failed["result"] = "error: the last node cannot be removed";
-    answer("grow", json::array{done});
-    answer("shrink", json::array{done, failed});
+    answer("POST /queues/quorum/replicas/on/rq3%40h/grow", json::array{done});
+    answer("DELETE /queues/quorum/replicas/on/rq3%40h/shrink", json::array{done, failed});
     start();
     EXPECT_EQ(ask({"grow", "rq3@h", "even", "--vhost-pattern", "/"}), 0);
     EXPECT_EQ(
         out(),
         "Growing even quorum queues on rq3@h...\nvhost\tname\tsize\tresult\n/\tqq2\t2\tok\n");
-    EXPECT_EQ(asked(), R"({"node":"rq3@h","strategy":"even","vhost_pattern":"/"})");
+    EXPECT_EQ(asked(), R"({"vhost_pattern":"/","queue_pattern":"","strategy":"even"})");
     EXPECT_EQ(ask({"shrink", "rq3@h", "--errors-only", "--formatter", "json"}), 0);
     EXPECT_EQ(
         out(),

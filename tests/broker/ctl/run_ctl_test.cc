@@ -1,5 +1,6 @@
 // `leveret ctl` from its command line to its output, over a real control socket. What is expected was printed by
 // rabbitmqctl 3.10.8.
+#include "protocol/http/response_reader.h"
 #include "tests/broker/ctl/ctl_fixture.h"
 
 #include <sys/socket.h>
@@ -68,7 +69,37 @@ TEST_F(RunCtl, ARefusalHasItsOwnExitCode) {
     EXPECT_EQ(err(), "Error:\nVirtual host 'nope' does not exist\n");
 }
 
+TEST_F(RunCtl, TextFromClientsStaysText) {
+    answers_.queues = {{{"name", "=a\x1b[2K\n\tb\u009b\u202e"}, {"messages", -1}}};
+    refuse("DELETE /ctl/queues/%2F/q", "a\x1b]0;\nb", 503);
+    start();
+    EXPECT_EQ(run({"-s", "list_queues"}), 0);
+    EXPECT_EQ(
+        out(),
+        R"(=a\x1b[2K\n\tb\xc2\x9b\u202e)"
+        "\t-1\n");
+    EXPECT_EQ(run({"-s", "list_queues", "--formatter", "csv"}), 0);
+    EXPECT_EQ(
+        out(),
+        R"("'=a\x1b[2K\n\tb\xc2\x9b\u202e","-1")"
+        "\n");
+    EXPECT_EQ(run({"list_queues", "--formatter", "json"}), 0);
+    EXPECT_EQ(json::parse(out()), answers_.queues);
+    EXPECT_TRUE(out().contains(R"(\u009b\u202e)")) << out();
+    EXPECT_EQ(run({"-q", "delete_queue", "q"}), 69);
+    EXPECT_EQ(err(), "Error:\na\\x1b]0;\nb\n");
+}
+
 TEST_F(RunCtl, ListsConnectionsUsersAndVhosts) {
+    answer(
+        "POST /ctl/list/connections",
+        json::array{
+            {{"user", "guest"},
+             {"peer_host", "127.0.0.1"},
+             {"peer_port", 4711},
+             {"state", "running"}}});
+    answer("GET /users", json::array{{{"name", "guest"}, {"tags", json::array{"administrator"}}}});
+    answer("GET /vhosts", json::array{json::object{{"name", "/"}}});
     start();
     EXPECT_EQ(run({"list_connections"}), 0);
     EXPECT_EQ(
@@ -89,6 +120,9 @@ TEST_F(RunCtl, PingsLikeADockerHealthCheck) {
 }
 
 TEST_F(RunCtl, HealthChecks) {
+    answer("GET /health/checks/local-alarms", json::object{{"status", "ok"}});
+    answer("GET /health/checks/port-listener/5672", json::object{{"status", "ok"}});
+    answer("GET /health/checks/port-listener/1", json::object{{"status", "failed"}}, 503);
     start();
     EXPECT_EQ(run({"-q", "check_running"}, "rabbitmq-diagnostics"), 0);
     EXPECT_EQ(out(), "RabbitMQ on node rabbit@h is fully booted and running\n");
@@ -102,10 +136,16 @@ TEST_F(RunCtl, HealthChecks) {
 }
 
 TEST_F(RunCtl, AnAlarmFailsTheCheck) {
-    answers_.status["alarms"] = json::array{"memory resource limit alarm"};
+    const json::object alarm{{"node", "rabbit@h"}, {"resource", "memory"}};
+    answer(
+        "GET /health/checks/local-alarms",
+        json::object{{"status", "failed"}, {"alarms", json::array{alarm}}},
+        503);
     start();
     EXPECT_EQ(run({"-q", "check_local_alarms"}, "rabbitmq-diagnostics"), 69);
-    EXPECT_EQ(err(), "Error:\nNode rabbit@h reported alarms: memory resource limit alarm\n");
+    EXPECT_EQ(
+        err(),
+        "Error:\nNode rabbit@h reported alarms: memory resource limit alarm on node rabbit@h\n");
 }
 
 TEST_F(RunCtl, Status) {
@@ -191,35 +231,20 @@ TEST_F(ControlServerTest, AnswersOneRequestAfterTheOther) {
     auto client = ControlClient::connect(directory_);
     ASSERT_TRUE(client.has_value());
     for (int i = 0; i < 3; ++i)
-        EXPECT_TRUE(client->ask("ping", {}, std::nullopt).value().get_bool());
-    EXPECT_EQ(client->ask("nope", {}, std::nullopt).error().exit_code, 64);
+        EXPECT_EQ(client->ask("GET /ctl/status", {}, std::nullopt).value().at("node"), "rabbit@h");
+    EXPECT_EQ(client->ask("GET /nope", {}, std::nullopt).error().status, 404U);
 }
 
-TEST_F(ControlServerTest, RefusesWhatIsNoRequest) {
-    start();
-    auto socket = connect_control_socket(directory_);
-    ASSERT_TRUE(socket.has_value());
-    const std::string line = "what?\n";
-    ASSERT_EQ(::write(socket->get(), line.data(), line.size()), static_cast<ssize_t>(line.size()));
-    char answer[256] = {};
-    ASSERT_GT(::read(socket->get(), answer, sizeof answer - 1), 0);
-    EXPECT_STREQ(answer, "{\"error\":\"not a request\",\"code\":64}\n");
-}
-
-TEST_F(ControlServerTest, EndsAnEndlessRequest) {
-    start();
-    auto socket = connect_control_socket(directory_);
-    ASSERT_TRUE(socket.has_value());
-    const std::string line(130 * 1024 * 1024, 'x');
-    std::size_t sent = 0;
-    while (sent < line.size()) {
-        const ssize_t size =
-            ::send(socket->get(), line.data() + sent, line.size() - sent, MSG_NOSIGNAL);
-        if (size <= 0) break;
-        sent += static_cast<std::size_t>(size);
+TEST(ReadResponse, AcceptsOnlyWholeResponses) {
+    for (const std::string_view whole :
+         {"HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nabc",
+          "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\n2\r\nbc\r\n0\r\n\r\n"}) {
+        EXPECT_EQ(http::read_response(whole, http::Verb::get).value().body, "abc");
+        for (std::size_t size = 0; size < whole.size(); ++size)
+            EXPECT_FALSE(http::read_response(whole.substr(0, size), http::Verb::get)) << size;
     }
-    char answer[16];
-    EXPECT_LE(::read(socket->get(), answer, sizeof answer), 0);
+    EXPECT_TRUE(
+        http::read_response("HTTP/1.1 200 OK\r\nContent-Length: 900\r\n\r\n", http::Verb::head));
 }
 
 TEST_F(ControlServerTest, RemovesItsSocket) {
@@ -232,9 +257,9 @@ TEST_F(ControlServerTest, AClientSeesTheBrokerGo) {
     start();
     auto client = ControlClient::connect(directory_);
     ASSERT_TRUE(client.has_value());
-    EXPECT_TRUE(client->ask("ping", {}, std::nullopt).has_value());
+    EXPECT_TRUE(client->ask("GET /ctl/status", {}, std::nullopt).has_value());
     stop();
-    EXPECT_EQ(client->ask("ping", {}, std::nullopt).error().exit_code, 69);
+    EXPECT_EQ(client->ask("GET /ctl/status", {}, std::nullopt).error().exit_code, 69);
 }
 
 }  // namespace

@@ -12,8 +12,8 @@ protected:
     void start_as(const std::string& node, json::array others = {}) {
         answers_.status["node"] = node;
         others.emplace_back(node);
-        answers_.answers["cluster_status"].value = json::object{{"disk_nodes", std::move(others)}};
-        answers_.answers["delete_vhost"].value = true;
+        answers_.answers["GET /ctl/cluster"].body = json::object{{"disk_nodes", std::move(others)}};
+        answers_.answers["DELETE /vhosts/a"].body = true;
         start();
     }
 
@@ -21,8 +21,9 @@ protected:
     bool deletes_with(const std::string& node) {
         answers_.requests.clear();
         const int code = run({"-n", node, "delete_vhost", "a"});
-        const bool sent = std::ranges::any_of(
-            answers_.requests, [](const auto& request) { return request.first == "delete_vhost"; });
+        const bool sent = std::ranges::any_of(answers_.requests, [](const auto& request) {
+            return request.first == "DELETE /vhosts/a";
+        });
         EXPECT_EQ(code, sent ? 0 : 69) << node << ": " << err();
         return sent;
     }
@@ -87,7 +88,7 @@ TEST_F(CtlTarget, OptionsThatCannotBeHonouredAreRejected) {
 }
 
 TEST_F(CtlTarget, GlobalClosesTheConnectionsOfOneNode) {
-    answers_.answers["list_connections"].value = json::array{};
+    answers_.answers["POST /ctl/list/connections"].body = json::array{};
     start_as("rabbit@h");
     EXPECT_EQ(run({"close_all_connections", "--global", "reason"}), 0);
     EXPECT_TRUE(answers_.requests.back().second.at("local").as_bool());

@@ -61,7 +61,7 @@ TEST_F(ToolVerbs, AMalformedListOfPluginsIsNamedAndCanBeReplaced) {
 }
 
 TEST_F(ToolVerbs, EvalAnswersKnownCallsAndRefusesTheRest) {
-    answers_.answers["authenticate_user"] = {true, "", 0};
+    answer("POST /ctl/users/a/login", true);
     start();
     EXPECT_EQ(run({"eval", "node()."}), 0);
     EXPECT_EQ(out(), "rabbit@h\n");
@@ -70,9 +70,23 @@ TEST_F(ToolVerbs, EvalAnswersKnownCallsAndRefusesTheRest) {
             {"eval",
              R"x(rabbit_access_control:check_user_pass_login(<<"a">>, list_to_binary("(\")")).)x"}),
         0);
-    EXPECT_EQ(json::serialize(answers_.requests.back().second), R"x({"args":["a","(\")"]})x");
+    EXPECT_EQ(asked(), R"x({"password":"(\")"})x");
     for (const char* const other : {"node(1).", "node(), halt().", ")(", "(", "\"node()\".", ""})
         EXPECT_EQ(run({"eval", other}), 69) << other;
+}
+
+TEST_F(ToolVerbs, EvalMatchesAndComparesInSequence) {
+    const std::string check =
+        "{[], no_alarms} = {rabbit:alarms(), no_alarms},\n[] /= "
+        "rabbit_networking:active_listeners(), healthy.";
+    start();
+    EXPECT_EQ(run({"eval", check}), 0) << err();
+    EXPECT_EQ(out(), "healthy\n");
+    EXPECT_EQ(run({"eval", "[] == rabbit_networking:active_listeners()."}), 0);
+    EXPECT_EQ(out(), "false\n");
+    answers_.status["node_alarms"] = json::parse(R"([{"node": "a@h", "resource": "disk"}])");
+    EXPECT_EQ(run({"eval", check}), 70);
+    EXPECT_EQ(err(), "Error:\n{:badmatch, {[{resource_limit,disk,a@h}],no_alarms}}\n");
 }
 
 TEST_F(ToolVerbs, EncodedValuesKeepTheirForm) {
@@ -109,15 +123,15 @@ TEST(VerbRows, PatternsExpandAndRequestsTakeOnlyRequiredOperands) {
         EXPECT_EQ(find_verb(verb.name), &verb);
         EXPECT_NO_THROW((void)expand(verb.banner));
         EXPECT_NO_THROW((void)expand(verb.action.outcome));
-        std::size_t operands = 0;
+        EXPECT_NO_THROW((void)expand(verb.action.route));
+        EXPECT_EQ(options_of(verb).size(), names_in(verb.options).size());
         for (const std::string& name : names_in(verb.action.sends)) {
             if (name.starts_with("--")) {
                 EXPECT_EQ(std::ranges::count(names_in(verb.options), name.substr(2)), 1) << name;
-            } else if (name != "vhost" && name != "args" && name != "given" && name != "columns") {
-                ++operands;
+            } else {
+                EXPECT_LT(static_cast<std::size_t>(name.back() - '0'), verb.args_min) << name;
             }
         }
-        EXPECT_LE(operands, verb.args_min);
     }
 }
 

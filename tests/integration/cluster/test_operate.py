@@ -205,8 +205,8 @@ class OperateTest(OperateCase):
         self.ctl(last, "forget_cluster_node", self.name(lost[0]), code=69)
         self.ctl(last, "stop_app")
         self.assertIn(
-            "{:no_running_cluster_nodes, 'You cannot leave a cluster if no online nodes are "
-            "present.'}", self.ctl(last, "reset", code=69))
+            "{:no_running_cluster_nodes, 'This node reaches no majority of its cluster. Start "
+            "the other members, or use recover_cluster if they are lost.'}", self.ctl(last, "reset", code=69))
         self.assertEqual(3, len(last.status()["disk_nodes"]))
         self.ctl(last, "force_reset")
         self.assertEqual("", last.status()["leveret"]["cluster_id"])

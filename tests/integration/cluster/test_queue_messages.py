@@ -142,7 +142,7 @@ class QueueMessagesTest(ManagementCase):
     def test_ctl_does_the_same(self):
         self.start_on_disk()
         self.publish("one", "two", "three")
-        self.assertIn("\ttwo\n", self.ctl("peek_messages", "tasks", "5", "tw"))
+        self.assertIn("\ttwo\t", self.ctl("peek_messages", "tasks", "5", "tw"))
         self.assertEqual(
             "moved\tleft\n2\t0\n",
             self.ctl("move_messages", "tasks", "dead", "2"),

@@ -56,12 +56,6 @@ class ControlSocket(ManagementCase):
         self.assertEqual(401, self.curl("/whoami", "-u", "guest:no")[0])
         self.assertEqual("guest", json.loads(self.curl("/whoami", "-u", "guest:guest")[1])["name"])
 
-    def test_ctl_speaks_its_own_language_there(self):
-        with socket.socket(socket.AF_UNIX) as client:
-            client.connect(str(self.broker.data_dir / "leveret.sock"))
-            client.sendall(b'{"verb": "ping"}\n')
-            self.assertEqual(b'{"ok":true}\n', client.recv(100))
-
     def test_a_node_under_maintenance_says_so(self):
         def told():
             node, = json.loads(self.curl("/nodes?columns=running,being_drained")[1])

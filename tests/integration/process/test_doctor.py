@@ -1,7 +1,6 @@
 """`leveret doctor` finds what new users get wrong, and whose port it is."""
 
 import contextlib
-import json
 import os
 import shutil
 import socket
@@ -42,8 +41,10 @@ class DoctorTest(unittest.TestCase):
     def test_it_names_the_changes_of_a_protocol_to_a_broker_of_another_version(self):
         def answer(client):
             with client, client.makefile("rw") as stream:
-                for _ in stream:
-                    print(json.dumps({"ok": {"leveret_version": "0.5.0"}}), file=stream, flush=True)
+                for line in stream:
+                    if line == "\n":
+                        stream.write("HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n")
+                        break
 
         def serve():
             with contextlib.suppress(OSError):

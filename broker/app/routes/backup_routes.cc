@@ -1,5 +1,5 @@
-// The verb backup.
-#include "broker/control/verb_groups.h"
+// The route that writes a backup.
+#include "broker/app/routes/node_operations.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/json/global_parameters.h"
 #include "broker/management/json/json_values.h"
@@ -83,34 +83,24 @@ std::string why_incomplete(const Topology& topology, const CatchUpBarrier::Outco
         lagging->vhost->name());
 }
 
-struct BackupSource {
-    BackupSource(const ControlNode& node, LogSink& sink)
-        : barrier(node.core, node.thread, node.members), log(sink) {}
-
-    CatchUpBarrier barrier;
-    LogSink& log;
-    std::filesystem::path data_dir;
-    std::function<storage::DurableStore*()> store;
-};
-
-/// Backup runs one command. The store calls it on its own thread, possibly after the verbs are
-/// gone, and the core's loop does not run any more by then. So only that loop uses `source_`.
+/// Backup runs one request. The store calls it on its own thread, possibly after the operations are
+/// gone, and the core's loop does not run any more by then. So only that loop uses `operations_`.
 class Backup : public std::enable_shared_from_this<Backup> {
 public:
-    Backup(BackupSource& source, std::filesystem::path target, ControlRequest request)
-        : source_(source),
-          log_(source.log),
-          loop_(request.node.thread.loop()),
+    Backup(const CallPtr& call, std::filesystem::path target)
+        : operations_(operations_of(call)),
+          log_(operations_.node.log),
+          loop_(operations_.node.thread->loop()),
           target_(std::move(target)),
-          is_member_(request.node.members.ask != nullptr),
-          allows_incomplete_(request.args.contains("allow_incomplete")),
-          request_(std::move(request)) {}
+          is_member_(call->api.members.ask != nullptr),
+          allows_incomplete_(is_true_field(call->body, "allow_incomplete")),
+          call_(call) {}
 
     /// The first wait spares the copy of the tables if the backup cannot be complete.
     void begin() {
-        source_.barrier.wait([self = shared_from_this()](const Outcome& outcome) {
+        operations_.barrier.wait([self = shared_from_this()](const Outcome& outcome) {
             if (!self->accepts(outcome)) return self->reply({});
-            self->source_.store()->copy_to(
+            self->operations_.node.store->copy_to(
                 {self->target_,
                  [self] { self->loop_.post([self] { self->catch_up(); }); },
                  [self](Result<void> copied) { self->finish(std::move(copied)); }});
@@ -127,27 +117,29 @@ private:
 
     /// A replica may have fallen behind while the tables were copied.
     void catch_up() {
-        source_.barrier.wait_again(outcome_, [self = shared_from_this()](const Outcome& outcome) {
-            if (!self->accepts(outcome)) return self->source_.store()->end_copy(std::nullopt);
-            self->cut();
-        });
+        operations_.barrier.wait_again(
+            outcome_, [self = shared_from_this()](const Outcome& outcome) {
+                if (!self->accepts(outcome))
+                    return self->operations_.node.store->end_copy(std::nullopt);
+                self->cut();
+            });
     }
 
     /// The copy of every message that is settled by now is committed, so the next wait covers it.
     void cut() {
-        const storage::Lsn now = source_.store()->health().durable;
+        const storage::Lsn now = operations_.node.store->health().durable;
         count_messages();
-        source_.barrier.wait_again(
+        operations_.barrier.wait_again(
             outcome_, [self = shared_from_this(), now](const Outcome& outcome) {
                 self->cut_ = {now, outcome.reached};
-                self->gaps_ = backup_report(self->request_.topology(), outcome);
-                self->source_.store()->end_copy(
+                self->gaps_ = backup_report(self->call_->topology(), outcome);
+                self->operations_.node.store->end_copy(
                     self->accepts(outcome) ? std::optional(now) : std::nullopt);
             });
     }
 
     void count_messages() {
-        request_.topology().for_each_entry([this](const QueueEntry& queue) {
+        call_->topology().for_each_entry([this](const QueueEntry& queue) {
             if (const QueueRecord* const record = queue.record()) messages_ += record->count();
         });
     }
@@ -197,29 +189,29 @@ private:
 
     void reply(const Result<void>& made) {
         if (!accepts(outcome_))
-            return request_.fail(
-                why_incomplete(request_.topology(), outcome_) +
+            return call_->unavailable(
+                why_incomplete(call_->topology(), outcome_) +
                 ", so the backup could lack confirmed data. --allow-incomplete copies what the "
                 "node has");
-        if (made.has_error()) return request_.fail(made.error().message, kExitSoftware);
-        boost::json::object report = backup_report(request_.topology(), outcome_);
+        if (made.has_error()) return call_->internal_error(made.error().message);
+        boost::json::object report = backup_report(call_->topology(), outcome_);
         // A follower's records lack the messages that are still in its logs.
         if (!is_member_) report["messages"] = messages_;
         report["bytes"] = bytes_;
         // The reply does not wait for the record, because a full disk must not fail a backup.
         if (outcome_.has_definitions && outcome_.lagging.empty())
-            request_.administer(
+            call_->api.administer(
                 ChangeDefinitions{{note_backup(SystemClock().now().wall)}}, [](const auto&) {});
-        request_.reply(std::move(report));
+        call_->value(std::move(report));
     }
 
-    BackupSource& source_;
+    NodeOperations& operations_;
     LogSink& log_;
     EventLoop& loop_;
     const std::filesystem::path target_;
     const bool is_member_;
     const bool allows_incomplete_;
-    const ControlRequest request_;
+    const CallPtr call_;
     Outcome outcome_;
     LogCut cut_;
     boost::json::object gaps_;
@@ -227,25 +219,22 @@ private:
     std::uint64_t bytes_ = 0;
 };
 
-void make_backup(BackupSource& source, const ControlRequest& request) {
-    const std::filesystem::path target(request.text("directory"));
-    if (!target.is_absolute())
-        return request.fail("the directory needs an absolute path", kExitUsage);
-    if (is_inside(target, source.data_dir))
-        return request.fail(target.string() + " lies in the data directory itself", kExitUsage);
-    if (!source.store()) return request.fail("this broker runs in memory only", kExitUsage);
-    std::make_shared<Backup>(source, target, request)->begin();
+void make_backup(const CallPtr& call) {
+    if (!has_data_directory(call)) return;
+    const std::filesystem::path target(string_field(call->body, "directory"));
+    if (!target.is_absolute()) return call->conflict("the directory needs an absolute path");
+    if (is_inside(target, node_of(call).config.data_dir))
+        return call->conflict(target.string() + " lies in the data directory itself");
+    if (!node_of(call).store) return call->conflict("this broker runs in memory only");
+    std::make_shared<Backup>(call, target)->begin();
 }
+
+constexpr Endpoint kBackupRoutes[] = {
+    {Verb::post, "/ctl/backup", Access::socket, make_backup},
+};
 
 }  // namespace
 
-ControlVerbs backup_control_verbs(
-    const ControlNode& node, const std::filesystem::path& data_dir,
-    std::function<storage::DurableStore*()> store, LogSink& log) {
-    const auto source = std::make_shared<BackupSource>(node, log);
-    source->data_dir = data_dir;
-    source->store = std::move(store);
-    return {{"backup", with_state(source, make_backup), ControlVerb::not_for_test_brokers}};
-}
+std::span<const Endpoint> backup_routes() { return kBackupRoutes; }
 
 }  // namespace lvt::broker
