@@ -1,5 +1,6 @@
 #include "broker/amqp/channel.h"
 
+#include "protocol/amqp/postpone.h"
 #include "protocol/base/assert.h"
 #include "protocol/base/utf8.h"
 
@@ -192,6 +193,8 @@ AmqpResult<void> Channel::on_method(amqp::Method&& any) {
                 // Its content follows; the names are needed then.
                 return {};
             } else if constexpr (kForCore<M>) {
+                if constexpr (std::is_same_v<M, amqp::QueueBind>)
+                    if (method.queue == amqp::kPostponeQueue) return postpone(method);
                 // Numbers count from the select on, whatever is pipelined behind it.
                 if constexpr (std::is_same_v<M, amqp::ConfirmSelect>) confirming_ = true;
                 if constexpr (std::is_same_v<M, amqp::BasicQos>)
@@ -237,6 +240,21 @@ AmqpResult<void> Channel::on_method(amqp::Method&& any) {
             }
         },
         std::move(any));
+}
+
+AmqpResult<void> Channel::postpone(const amqp::QueueBind& method) {
+    const std::optional<amqp::Postpone> request = amqp::Postpone::of(method);
+    if (!request)
+        return error_of<amqp::QueueBind>(
+            ReplyCode::precondition_failed,
+            "a delayed requeue needs no-wait, and the integers 'delivery-tag' and 'delay'");
+    if (transactional_) tags_.list(request->delivery_tag, false, uncommitted_);
+    const auto emit = [&](const DeliveryRun& run) {
+        session_.core.postpone(id(), run, request->delay_ms);
+        if (!transactional_) count_settled(run.slot, run.count);
+    };
+    if (tags_.settle_one(request->delivery_tag, emit)) return {};
+    return unknown_tag<amqp::QueueBind>(request->delivery_tag);
 }
 
 AmqpResult<void> Channel::on_ack(std::uint64_t delivery_tag, bool multiple) {

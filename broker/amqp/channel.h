@@ -143,6 +143,7 @@ private:
         std::uint64_t delivery_tag, bool multiple, Outcome outcome,
         ReturnedBy by = ReturnedBy::client);
     void emit_settle(const DeliveryRun& run, Outcome outcome, ReturnedBy by = ReturnedBy::client);
+    amqp::AmqpResult<void> postpone(const amqp::QueueBind& method);
     void count_settled(ConsumerSlot slot, std::uint64_t count);
     /// tx.commit and tx.rollback: what the client settled since the last is settled for good, or its own again.
     void commit_tags();

@@ -75,6 +75,13 @@ public:
     void settle(
         ChannelId channel, const DeliveryRun& run, Outcome outcome,
         ReturnedBy by = ReturnedBy::client);
+    /// Rejects the deliveries, and has their queue hold them for the delay.
+    void postpone(ChannelId channel, const DeliveryRun& run, std::uint64_t delay_ms) {
+        Settle command{
+            id_, channel, run.slot, Outcome::requeue, run.first, run.count, ReturnedBy::rejection};
+        command.delay_ms = delay_ms;
+        submit(command);
+    }
     /// Sends any other command.
     void submit(LaneCommand command) { commands_->push_back(std::move(command)); }
 
@@ -121,7 +128,8 @@ inline void CoreClient::settle(
     ChannelId channel, const DeliveryRun& run, Outcome outcome, ReturnedBy by) {
     Settle* const last = commands_->empty() ? nullptr : std::get_if<Settle>(&commands_->back());
     if (last && last->session == id_ && last->channel == channel && last->slot == run.slot &&
-        last->outcome == outcome && last->by == by && last->first + last->count == run.first)
+        last->outcome == outcome && last->by == by && last->first + last->count == run.first &&
+        last->delay_ms == 0)
         last->count += run.count;
     else
         commands_->emplace_back(Settle{id_, channel, run.slot, outcome, run.first, run.count, by});

@@ -2,6 +2,7 @@
 
 #include "broker/session/sasl.h"
 #include "protocol/amqp/method_frame.h"
+#include "protocol/amqp/postpone.h"
 
 namespace lvt::broker {
 
@@ -21,7 +22,7 @@ amqp::Table make_capabilities() {
           "direct_reply_to"}) {
         capabilities.add_bool(ShortView::asserted(name), true);
     }
-    return capabilities;
+    return capabilities.add_bool(amqp::kPostponeCapability, true);
 }
 
 amqp::Table server_properties(const SessionOptions& options) {

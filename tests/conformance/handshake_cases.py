@@ -82,7 +82,7 @@ def header_cut_short(t):
 
 @case("1.0/product", "1.0/server-properties", "1.1/header")
 def start_says_who_it_is(t):
-    """product RabbitMQ, a version 3.x, nine capabilities, mechanisms and locales."""
+    """product RabbitMQ, a version 3.x, its nine capabilities, mechanisms and locales."""
     _, start = _greeted(t)
     properties = dict(start["server_properties"])
     t.note(f"version {start['version_major']}.{start['version_minor']}, "
@@ -92,7 +92,8 @@ def start_says_who_it_is(t):
     t.note(f"product {properties['product'].value}")
     t.note(f"version begins with {properties['version'].value[:2]}")
     t.note("capabilities " + ", ".join(f"{key} {field.tag} {field.value}"
-                                       for key, field in sorted(properties["capabilities"].value)))
+                                       for key, field in sorted(properties["capabilities"].value)
+                                       if not key.startswith("leveret.")))
     t.note("types " + "".join(field.tag for _, field in sorted(properties.items())))
 
 

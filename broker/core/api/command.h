@@ -251,20 +251,22 @@ struct Settle {
         DeliveryIndex first, std::uint64_t count = 1, ReturnedBy by = ReturnedBy::client)
         : session(session),
           channel(channel),
-          slot(slot),
           outcome(outcome),
           by(by),
+          slot(slot),
           first(first),
           count(count) {}
 
     SessionId session;
     ChannelId channel;
-    ConsumerSlot slot = 0;
     Outcome outcome = Outcome::ack;
     /// This applies to Outcome::requeue.
     ReturnedBy by = ReturnedBy::client;
+    ConsumerSlot slot = 0;
     DeliveryIndex first = 0;
     std::uint64_t count = 1;
+    /// A requeued message waits in its queue for at least this time.
+    std::uint64_t delay_ms = 0;
 };
 
 /// A message in hand of which a client of SQS is told.

@@ -19,6 +19,8 @@ namespace {
 constexpr std::uint64_t kTriedWithoutAck = 8;
 /// One step requeues at most this many messages of a slot. The rest follows later.
 constexpr std::uint64_t kReturnedAtOnce = 20'000;
+/// A client's delay, or an imported or recovered argument, has not been checked. This is a century.
+constexpr std::uint64_t kRetryDelayMaxMs = 3'153'600'000'000;
 
 DeliveryIndex encoded_of(
     const std::vector<SlotProgress>& progress, ChannelId channel, ConsumerSlot slot,
@@ -43,13 +45,11 @@ std::uint64_t retry_delay_ms(
     const bool is_returned = by == ReturnedBy::client || by == ReturnedBy::recovery;
     const DelayedRetry kind = is_returned ? DelayedRetry::returned : DelayedRetry::failed;
     if (settings.delayed_retry != DelayedRetry::all && settings.delayed_retry != kind) return 0;
-    // An imported or recovered argument has not been checked, so a century bounds it.
-    constexpr std::uint64_t kCenturyMs = 3'153'600'000'000;
     const std::uint64_t min = settings.retry_min_ms.value_or(0);
     if (min == 0) return 0;
     const std::uint64_t max = std::min(
-        settings.retry_max_ms.value_or(settings.retries_exponentially ? kCenturyMs : min),
-        kCenturyMs);
+        settings.retry_max_ms.value_or(settings.retries_exponentially ? kRetryDelayMaxMs : min),
+        kRetryDelayMaxMs);
     const std::uint64_t count = std::max<std::uint64_t>(entry.delivery_count, 1);
     if (!settings.retries_exponentially) return count > max / min ? max : min * count;
     const bool is_capped = std::cmp_greater_equal(count, std::bit_width(max / min));
@@ -67,8 +67,10 @@ ReservedMessages& reservations_of(Queue& queue) {
 
 }  // namespace
 
-bool Requeue::delay_retry(Queue& queue, QueuedMessage& entry, ReturnedBy by) {
-    const std::uint64_t delay = retry_delay_ms(queue.entry.settings, entry, by, core_.random);
+bool Requeue::delay_retry(
+    Queue& queue, QueuedMessage& entry, ReturnedBy by, std::uint64_t delay_ms) {
+    const std::uint64_t delay = std::clamp(
+        delay_ms, retry_delay_ms(queue.entry.settings, entry, by, core_.random), kRetryDelayMaxMs);
     if (delay == 0) return false;
     if (core_.commits.keeps(queue) && entry.message->persistent()) {
         // A lease without a secret keeps the delay through a restart or a failover.
@@ -81,7 +83,8 @@ bool Requeue::delay_retry(Queue& queue, QueuedMessage& entry, ReturnedBy by) {
     return true;
 }
 
-void Requeue::requeue(Queue& queue, std::vector<QueuedMessage> entries, ReturnedBy by) {
+void Requeue::requeue(
+    Queue& queue, std::vector<QueuedMessage> entries, ReturnedBy by, std::uint64_t delay_ms) {
     std::vector<QueuedMessage> in_place;
     std::vector<QueuedMessage> to_tail;
     std::uint64_t tail_bytes = 0;
@@ -99,7 +102,7 @@ void Requeue::requeue(Queue& queue, std::vector<QueuedMessage> entries, Returned
             dead_letters_.discard(queue, std::move(entry), DeathReason::delivery_limit);
             continue;
         }
-        if (delay_retry(queue, entry, by)) continue;
+        if (delay_retry(queue, entry, by, delay_ms)) continue;
         const bool poison = (returns_max && entry.return_count >= returns_max) ||
                             (to_the_tail && entry.acquired_count() > 0);
         // A message at the tail is a new copy, so one without space keeps its place.

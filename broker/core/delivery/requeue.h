@@ -29,8 +29,11 @@ public:
 
     /// Puts each message back into its place, with the counts that it has. One that has failed too often is dead-lettered, or
     /// goes to the tail so that it cannot block the others. A message that a client requeues to a
-    /// quorum queue without a delivery limit also goes to the tail.
-    void requeue(Queue& queue, std::vector<QueuedMessage> entries, ReturnedBy by);
+    /// quorum queue without a delivery limit also goes to the tail. Each message first waits for
+    /// `delay_ms` or its queue's delayed retry, whichever is longer.
+    void requeue(
+        Queue& queue, std::vector<QueuedMessage> entries, ReturnedBy by,
+        std::uint64_t delay_ms = 0);
     /// Requeues unacknowledged messages for basic.recover. Only the slot's oldest one has failed.
     void return_range(UnackedList& list, DeliveryRange range);
     /// Requeues up to `most` unacknowledged messages of a slot whose channel ends. At most the
@@ -48,8 +51,8 @@ public:
     void close_overdue_channels(Sessions& sessions);
 
 private:
-    /// Holds the message back if its queue has delayed retry, and returns whether it did.
-    bool delay_retry(Queue& queue, QueuedMessage& entry, ReturnedBy by);
+    /// Holds the message back if it has a delay, and returns whether it did.
+    bool delay_retry(Queue& queue, QueuedMessage& entry, ReturnedBy by, std::uint64_t delay_ms);
     /// Returns true if the end of the channel counts as a failure of the list's oldest message.
     bool blames_oldest(const ChannelState& channel, const UnackedList& list) const;
     /// Takes back the SQS endpoint's deliveries below `end`. Its clients have not failed, so a

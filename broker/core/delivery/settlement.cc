@@ -56,7 +56,7 @@ void count_return(QueuedMessage& entry, ReturnedBy by, bool is_oldest) {
     };
     const auto flush_returned = [&] {
         if (queue && !returned.empty())
-            requeue_.requeue(*queue, std::exchange(returned, {}), command.by);
+            requeue_.requeue(*queue, std::exchange(returned, {}), command.by, command.delay_ms);
     };
     const Unacked* const oldest = list.oldest();
     const DeliveryIndex oldest_index = oldest ? oldest->index : 0;

@@ -196,9 +196,10 @@ void item_fields(Item& item, Archive& archive) {
         all(item.no_wait, item.keep);
     } else if constexpr (std::is_same_v<T, Recover>)
         all(item.session, item.channel, item.no_wait, item.progress);
-    else if constexpr (std::is_same_v<T, Settle>)
+    else if constexpr (std::is_same_v<T, Settle>) {
         all(item.session, item.channel, item.slot, item.outcome, item.by, item.first, item.count);
-    else if constexpr (std::is_same_v<T, DeliveriesTaken>)
+        if (item.outcome == Outcome::requeue) all(item.delay_ms);
+    } else if constexpr (std::is_same_v<T, DeliveriesTaken>)
         all(item.session, item.bytes);
     else if constexpr (std::is_same_v<T, PeerPublish>)
         all(item.queues, item.awaited, item.message);

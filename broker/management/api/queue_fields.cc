@@ -221,8 +221,9 @@ constexpr Field<QueueEntry> kQueueFields[] = {
     {"messages_delayed",
      [](json::object& out, const QueueEntry& q, const Context&) {
          const ReservedMessages* const held = contents_of(q).held.get();
-         if (q.settings.delayed_retry != DelayedRetry::disabled)
-             out["messages_delayed"] = held ? held->delayed_count() : 0;
+         const std::uint64_t count = held ? held->delayed_count() : 0;
+         if (count > 0 || q.settings.delayed_retry != DelayedRetry::disabled)
+             out["messages_delayed"] = count;
      }},
     {"dropped_by_delivery_limit dropped_by_delivery_limit_at",
      [](json::object& out, const QueueEntry& q, const Context&) {

@@ -1,4 +1,5 @@
 #include "broker/amqp/channel.h"
+#include "protocol/amqp/postpone.h"
 #include "tests/broker/amqp/session_fixture.h"
 
 namespace lvt::broker {
@@ -223,6 +224,19 @@ TEST_F(ChannelConsume, NackAndRejectRequeueOrDiscard) {
     expect_settle(slot, Outcome::requeue, 2, 1);
     receive(1, amqp::BasicNack{4, false, false});
     expect_settle(slot, Outcome::discard, 3, 1);
+}
+
+TEST_F(ChannelConsume, APostponedDeliveryHasACommandOfItsOwn) {
+    const ConsumerSlot slot = consume(1, "a");
+    for (DeliveryIndex i = 0; i < 2; ++i) deliver(1, slot, i, "a");
+    receive(1, amqp::Postpone{1, 5000}.method());
+    receive(1, amqp::BasicReject{2, true});
+    EXPECT_EQ(expect_command<Settle>().delay_ms, 5000u);
+    EXPECT_EQ(expect_command<Settle>().delay_ms, 0u);
+    amqp::QueueBind without_delay = amqp::Postpone{}.method();
+    without_delay.arguments = amqp::Table().add_long("delivery-tag", 1);
+    receive(1, without_delay);
+    expect_command<CloseChannel>();
 }
 
 TEST_F(ChannelConsume, UnknownTagsCostTheChannel) {

@@ -62,7 +62,7 @@ TEST_F(Handshake, SaysWhoItIsAsRabbitmqDoes) {
     EXPECT_EQ(text("platform"), "Leveret");
     EXPECT_EQ(text("cluster_name"), "rabbit@here");
     const amqp::TableView capabilities(*start.server_properties.find("capabilities")->table());
-    EXPECT_EQ(std::distance(capabilities.begin(), capabilities.end()), 9);
+    EXPECT_EQ(std::distance(capabilities.begin(), capabilities.end()), 10);
     for (const auto& [name, value] : capabilities) EXPECT_EQ(value.boolean(), true) << name;
 }
 
