@@ -127,10 +127,12 @@ add_executable(leveret
     process/doctor.cc
     process/doctor_definitions.cc
     process/hidden_arguments.cc
+    process/inspect.cc
     process/main.cc
     process/main_loop.cc
     process/pid_file.cc
     process/rabbitmq_server.cc
+    process/scratch_store.cc
     process/serve.cc
     process/service_manager.cc
     process/test_command.cc

@@ -124,7 +124,8 @@ int no_node(std::ostream& err, const CtlOptions& options, const Error& error) {
         "Error: unable to perform an operation on node '{}'. Please see diagnostics information "
         "and suggestions below.\n\n * no broker answers: {}\n * start it, or name its data "
         "directory: --data-dir, LEVERET_DATA_DIR or RABBITMQ_MNESIA_BASE\n * only root and the "
-        "broker's own user may control it\n",
+        "broker's own user may control it\n * an embedded broker answers unless its option "
+        "control_socket is false\n * `leveret inspect DIR` shows the queues of a stopped broker\n",
         options.node,
         error.message);
     return kExitUnavailable;

@@ -6,7 +6,7 @@ _leveret() {
     local command=${COMP_WORDS[1]:-} verb='' help words i broker=()
     COMPREPLY=()
     case $before in
-    --data-dir | --scratch | verify) compopt -o dirnames && return ;;
+    --data-dir | --scratch | inspect | verify) compopt -o dirnames && return ;;
     --config | --cacertfile | -p | --vhost) return ;; # readline offers files
     --set)
         words=$("$binary" tables | grep -o '"key":"[a-z_0-9.]*"' | cut -d '"' -f 4)

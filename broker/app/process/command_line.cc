@@ -40,6 +40,7 @@ struct Options {
     std::string backup;
     std::string scratch;
     TestArguments test;
+    InspectArguments inspect;
 };
 
 /// An empty path is usually a variable that the shell did not have.
@@ -68,6 +69,19 @@ void add_verify_options(CLI::App& verify, Options& options) {
     verify.add_option(
         "--scratch", options.scratch, "where its temporary copy goes, instead of /tmp");
     add_formatter(verify, options);
+}
+
+void add_inspect_options(CLI::App& inspect, Options& options) {
+    InspectArguments& given = options.inspect;
+    inspect.add_option("directory", given.directory, "the data directory, in use or not")
+        ->required()
+        ->check(fault_of_path);
+    inspect.add_option("queue", given.peek, "QUEUE [COUNT [TEXT]]: show or search its messages")
+        ->expected(0, 3);
+    inspect.add_option("-p,--vhost", given.vhost, "the virtual host, instead of /");
+    inspect.add_option(
+        "--scratch", given.scratch, "where the copy of a stopped store goes, instead of /tmp");
+    add_formatter(inspect, options);
 }
 
 void add_serve_options(CLI::App& serve, Options& options) {
@@ -152,6 +166,9 @@ std::variant<CommandLine, int> parse_command_line(int argc, const char* const* a
     CLI::App* const files =
         app.add_subcommand("files", "list the broker's own entries in its data directory");
     add_config_options(*files, options);
+    CLI::App* const inspect =
+        app.add_subcommand("inspect", "list the queues of a data directory, or show messages");
+    add_inspect_options(*inspect, options);
     CLI::App* const verify = app.add_subcommand("verify", "check a backup, and list its queues");
     add_verify_options(*verify, options);
     const CLI::App* const tables =
@@ -187,10 +204,12 @@ std::variant<CommandLine, int> parse_command_line(int argc, const char* const* a
     if (config->parsed()) verb = CommandLine::Verb::config;
     if (doctor->parsed()) verb = CommandLine::Verb::doctor;
     if (files->parsed()) verb = CommandLine::Verb::files;
+    if (inspect->parsed()) verb = CommandLine::Verb::inspect;
     if (tables->parsed()) verb = CommandLine::Verb::tables;
     if (verify->parsed()) verb = CommandLine::Verb::verify;
     const bool json = options.formatter == "json";
-    return CommandLine{verb, std::move(*arguments), json, {}, {options.backup, options.scratch}};
+    return CommandLine{
+        verb, std::move(*arguments), json, {}, {options.backup, options.scratch}, options.inspect};
 }
 
 }  // namespace lvt::broker

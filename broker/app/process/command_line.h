@@ -1,6 +1,7 @@
 // Parses the command line of `leveret`, except for `ctl` and `bench`.
 #pragma once
 
+#include "broker/app/process/inspect.h"
 #include "broker/app/process/serve.h"
 #include "broker/app/process/test_command.h"
 #include "broker/app/process/verify_backup.h"
@@ -10,14 +11,15 @@
 namespace lvt::broker {
 
 struct CommandLine {
-    enum class Verb { serve, config, doctor, files, tables, test, verify };
+    enum class Verb { serve, config, doctor, files, inspect, tables, test, verify };
 
     Verb verb = Verb::serve;
     ConfigArguments arguments;
-    /// `config` or `verify` prints JSON.
+    /// `config`, `inspect` or `verify` prints JSON.
     bool json = false;
     TestArguments test = {};
     VerifyArguments verify = {};
+    InspectArguments inspect = {};
 };
 
 /// argv[0] is the program. If there is nothing to run (--help, or an invalid option), it prints the

@@ -111,6 +111,8 @@ int run(int argc, char** argv) {
     if (line.verb == lvt::broker::CommandLine::Verb::config) return print_config(line);
     if (line.verb == lvt::broker::CommandLine::Verb::doctor) return run_doctor(line);
     if (line.verb == lvt::broker::CommandLine::Verb::files) return print_files(line);
+    if (line.verb == lvt::broker::CommandLine::Verb::inspect)
+        return lvt::broker::run_inspect(line.inspect, line.json);
     if (line.verb == lvt::broker::CommandLine::Verb::verify)
         return lvt::broker::run_verify(line.verify, line.json);
     if (line.verb == lvt::broker::CommandLine::Verb::tables) {

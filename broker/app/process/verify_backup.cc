@@ -1,7 +1,6 @@
 #include "broker/app/process/verify_backup.h"
 
-#include "broker/app/process/scratch_directory.h"
-#include "broker/config/load/load_config.h"
+#include "broker/app/process/scratch_store.h"
 #include "broker/core/api/nested_json.h"
 #include "broker/core/topology/topology.h"
 #include "broker/ctl/ctl_output.h"
@@ -15,8 +14,6 @@
 
 #include <boost/json/serialize.hpp>
 
-#include <atomic>
-#include <csignal>
 #include <iostream>
 #include <map>
 #include <set>
@@ -27,20 +24,7 @@ namespace {
 
 namespace json = boost::json;
 
-class WarningPrinter final : public LogSink {
-public:
-    void write(LogLevel level, std::string_view line) override {
-        if (enabled(level)) std::cerr << fmt::format("leveret: warning: {}\n", line);
-    }
-    bool enabled(LogLevel level) const override { return level >= LogLevel::warning; }
-};
-
 constexpr std::uint64_t kGapsBytesMax = std::uint64_t{256} * 1024 * 1024;
-
-std::atomic<bool>& is_interrupted() {
-    static constinit std::atomic<bool> flag{false};
-    return flag;
-}
 
 /// Returns what `ctl backup` has recorded, or an empty object if it found no gaps.
 Result<json::object> read_gaps(const std::filesystem::path& backup) {
@@ -106,28 +90,16 @@ Result<void> check_marks(const std::filesystem::path& backup) {
     return {};
 }
 
-/// Restores a copy as a cluster's recovery does, and opens it as a broker does, but without ports.
+/// Opens a copy as a broker does, but without ports.
 Result<json::object> open_copy(const VerifyArguments& arguments) {
     LVT_TRY(check_marks(arguments.backup));
     const Result<json::object> gaps = read_gaps(arguments.backup);
     if (gaps.has_error()) return gaps.error();
-    ScratchDirectory scratch;
-    LVT_TRY(scratch.create(arguments.scratch));
-    WarningPrinter printer;
-    LVT_TRY(stage_backup({arguments.backup, scratch.path()}, is_interrupted(), printer));
-    LVT_TRY(adopt_staged_backup(scratch.path()));
-
-    ConfigSources sources;
-    sources.set.emplace_back("data_dir", scratch.path().string());
-    Result<Config> config = load_config(sources);
-    if (config.has_error()) return std::move(config).error();
-    const SystemClock clock;
-    RecentLog log(printer, clock);
-    ApplicationOptions options;
-    options.config = std::move(*config);
-    options.log = &log;
-    options.is_embedded = true;
-    NodeParts node(std::move(options), [](const Error&) {});
+    ScratchStore copy;
+    LVT_TRY(copy.create(arguments.backup, arguments.scratch));
+    Result<ApplicationOptions> options = copy.broker_options();
+    if (options.has_error()) return std::move(options).error();
+    NodeParts node(std::move(*options), [](const Error&) {});
     LVT_TRY(node.make_core(1));
     if (const auto recovered = node.recover(); recovered.has_error()) return recovered.error();
     if (const auto problems = node.storage_watch->problems(); !problems.empty())
@@ -138,18 +110,10 @@ Result<json::object> open_copy(const VerifyArguments& arguments) {
 }  // namespace
 
 int run_verify(const VerifyArguments& arguments, bool as_json) {
-    // The temporary copy must be removed before the process ends.
-    for (const int number : {SIGINT, SIGTERM})
-        (void)std::signal(number, [](int) { is_interrupted() = true; });
-    Result<json::object> contents = open_copy(arguments);
-    if (is_interrupted()) contents = Error{ErrorKind::io, "it was interrupted"};
+    const Result<json::object> contents = open_copy(arguments);
     if (contents.has_error()) {
-        const bool is_full = contents.error().kind == ErrorKind::no_space;
         std::cerr << fmt::format(
-            "leveret: cannot verify {}: {}{}\n",
-            arguments.backup.string(),
-            contents.error().message,
-            is_full ? ". Name a directory with more free space with --scratch" : "");
+            "leveret: cannot verify {}: {}\n", arguments.backup.string(), contents.error().message);
         return 1;
     }
     if (as_json) {
