@@ -57,7 +57,7 @@ add_library(leveret::static ALIAS leveret_app)
 target_include_directories(leveret_app PUBLIC
     $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/broker/include>
     $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
-target_compile_features(leveret_app PUBLIC cxx_std_20)
+target_compile_features(leveret_app PUBLIC cxx_std_23)
 target_compile_definitions(leveret_app PRIVATE LEVERET_VERSION="${PROJECT_VERSION}")
 # Private: whoever embeds the broker sees neither Boost nor RocksDB.
 target_link_libraries(leveret_app PRIVATE
@@ -87,7 +87,7 @@ if(LEVERET_SHARED)
     target_include_directories(leveret_c INTERFACE
         $<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/broker/include>
         $<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR}>)
-    target_compile_features(leveret_c INTERFACE cxx_std_20)
+    target_compile_features(leveret_c INTERFACE cxx_std_23)
     target_compile_options(leveret_c PRIVATE $<$<CONFIG:Release>:-O2>)
     target_link_libraries(leveret_c PRIVATE leveret_c_interface leveret_app leveret_config)
     configure_file(library/exports.map.in exports.map @ONLY)

@@ -5,6 +5,7 @@
 #include "broker/app/running_broker.h"
 #include "broker/client/host_process.h"
 #include "broker/config/load/load_config.h"
+#include "broker/ctl/control_socket.h"
 #include "leveret/client.h"
 #include "storage/descriptors.h"
 #include "storage/process_exit.h"
@@ -118,6 +119,17 @@ Result<void> make_paths_absolute(std::vector<std::pair<std::string, std::string>
     return {};
 }
 
+/// Some file systems cannot hold a socket, and the program's queues do not depend on one.
+auto start_application(lvt::broker::ApplicationOptions& options) {
+    auto started = lvt::broker::Application::start(options);
+    if (started.has_value() || !started.error().message.contains(lvt::broker::kControlSocketName))
+        return started;
+    options.log->write(
+        lvt::LogLevel::warning, "there is no control socket: " + started.error().message);
+    options.control_socket = false;
+    return lvt::broker::Application::start(options);
+}
+
 }  // namespace
 
 Broker::Running::~Running() {
@@ -155,8 +167,6 @@ Result<Broker> Broker::start(BrokerOptions options) {
     lvt::Result<lvt::broker::Config> config = lvt::broker::load_config(sources);
     if (config.has_error()) return Error{config.error().message};
     const bool is_durable = !config->data_dir.empty();
-    if (options.control_socket && !is_durable)
-        return Error{"control_socket needs data_dir", ErrorCode::invalid};
 
     lvt::storage::occupy_standard_descriptors();
     auto running = std::make_unique<Running>();
@@ -169,7 +179,7 @@ Result<Broker> Broker::start(BrokerOptions options) {
     application.config = std::move(*config);
     application.log = running->log.get();
     application.is_embedded = true;
-    application.control_socket = options.control_socket;
+    application.control_socket = options.control_socket && is_durable;
     const auto decision = std::make_shared<Decision>();
     application.on_ready = [decision] { decision->ready(); };
     application.on_fatal =
@@ -177,7 +187,7 @@ Result<Broker> Broker::start(BrokerOptions options) {
             decision->failed(error.message);
             if (on_fatal) on_fatal(Error{std::move(error.message)});
         };
-    auto started = lvt::broker::Application::start(application);
+    auto started = start_application(application);
     if (started.has_error()) return Error{started.error().message};
     running->application = std::move(*started);
     if (is_durable)

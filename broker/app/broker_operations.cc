@@ -94,14 +94,8 @@ Result<std::vector<Message>> Broker::peek(std::string_view queue, std::size_t co
             lvt::broker::PeekMessages{
                 vhost, lvt::Bytes(queue), count - messages.size(), *from, {}});
         if (!reply) return reply.error();
-        for (const lvt::broker::MessagePreview& one : reply->seen->messages) {
-            const lvt::broker::Message& message = *one.message;
-            messages.push_back(
-                {std::string(message.exchange()),
-                 std::string(message.routing_key()),
-                 std::string(message.body()),
-                 lvt::api::decode_properties(message.properties())});
-        }
+        for (const lvt::broker::MessagePreview& one : reply->seen->messages)
+            messages.push_back(lvt::api::decode(*one.message));
         // Damaged messages can keep a request from getting any further.
         from = reply->seen->next > from ? reply->seen->next : std::nullopt;
     }

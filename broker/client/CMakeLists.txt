@@ -8,13 +8,15 @@ leveret_library(leveret_client
         consumer_state.cc
         delivery.cc
         engine.cc
+        formatting.cc
         host_process.cc
-        host_signals.cc
         local_host.cc
         local_session.cc
         network_host.cc
+        operation.cc
         pending_acks.cc
         publisher.cc
+        requester.cc
         requests.cc
         source.cc
         stream_cursor.cc

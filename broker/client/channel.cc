@@ -20,10 +20,10 @@ void Channel::publish(const Outgoing& message) {
     unsent_.emplace_back([this, message] { transport_->publish(number_, message); });
 }
 
-void Channel::settle(std::uint64_t tag, Verdict verdict) {
+void Channel::settle(std::uint64_t tag, Verdict verdict, Milliseconds delay) {
     if (!is_open()) return;
-    if (!must_wait()) return transport_->settle(number_, tag, verdict);
-    unsent_.emplace_back([this, tag, verdict] { transport_->settle(number_, tag, verdict); });
+    if (!must_wait()) return transport_->settle(number_, tag, verdict, delay);
+    unsent_.emplace_back([=, this] { transport_->settle(number_, tag, verdict, delay); });
 }
 
 void Channel::close() {

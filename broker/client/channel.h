@@ -35,7 +35,8 @@ public:
     /// after close().
     void call(amqp::Method method, OnReply on_reply = {});
     void publish(const Outgoing& message);
-    void settle(std::uint64_t tag, Verdict verdict);
+    void settle(std::uint64_t tag, Verdict verdict, Milliseconds delay = {});
+    bool holds_delays() const { return is_open() && transport_->holds_delays(); }
     /// See Transport::withdraw(). It may also be called within Events::on_lost.
     bool withdraw(std::optional<std::uint64_t> first_tag) {
         return transport_->withdraw(number_, first_tag);

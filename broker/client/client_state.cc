@@ -120,6 +120,7 @@ Result<void> ClientState::connect() {
     if (!host_->start(on_gone)) on_gone();
     return await<void>([this](Engine& engine, Done done) {
         engine.add(publisher_);
+        engine.add(requester_);
         engine.connect(std::move(done));
     });
 }
@@ -196,32 +197,52 @@ void ClientState::apply_in_order(Settlement& settlement) {
 
 void ClientState::apply(Settlement& settlement) {
     Received& delivery = settlement.delivery;
-    if (const auto& hook = delivery.source->before_verdict) hook(settlement.verdict);
+    if (const auto& hook = delivery.source->before_verdict) {
+        const bool is_held = settlement.verdict == Verdict::retry &&
+                             delivery.source->broker_delay(delivery, settlement.delay).count() > 0;
+        hook(is_held ? Verdict::postpone : settlement.verdict);
+    }
     if (settlement.verdict == Verdict::retry)
-        start_retry(engine_, std::make_unique<Received>(std::move(delivery)), settlement.delay);
+        start_retry(engine_, std::make_shared<Received>(std::move(delivery)), settlement.delay);
     else
         delivery.source->settle(delivery, settlement.verdict);
 }
 
-Result<void> ClientState::commit(Commit commit) {
-    const std::thread::id thread = std::this_thread::get_id();
-    return await<void>([this, thread, &commit](Engine&, const Done& done) {
-        const auto start = [this, &commit, done](bool has_lost_message) {
-            if (!has_lost_message) return start_commit(engine_, std::move(commit), done);
-            for (auto& delivery : commit.deliveries) start_retry(engine_, std::move(delivery));
-            done(Error{
-                "nothing is committed, since an earlier publish has failed", ErrorCode::nacked});
-        };
-        AckOrder& order = publisher_->ack_order();
-        !commit.deliveries.empty() && order.must_wait(thread) ? order.wait(thread, start)
-                                                              : start(false);
+Abort ClientState::commit(Commit commit, std::thread::id thread, const Done& done) {
+    AckOrder& order = publisher_->ack_order();
+    if (commit.deliveries.empty() || !order.must_wait(thread))
+        return start_commit(engine_, std::move(commit), done);
+    struct Waiting {
+        Commit commit;
+        /// It is empty once the commit is started or given up.
+        Done done;
+        Abort abort_started = {};
+    };
+    const auto waiting = std::make_shared<Waiting>(std::move(commit), done);
+    const auto give_up = [this, waiting](const Error& error) {
+        if (waiting->abort_started) return waiting->abort_started(error);
+        for (auto& delivery : std::exchange(waiting->commit.deliveries, {}))
+            start_retry(engine_, std::move(delivery));
+        if (waiting->done) std::exchange(waiting->done, nullptr)(error);
+    };
+    order.wait(thread, [this, waiting, give_up](bool has_lost_message) {
+        if (has_lost_message)
+            give_up(
+                {"nothing is committed, since an earlier publish has failed", ErrorCode::nacked});
+        if (!waiting->done) return;
+        waiting->abort_started = start_commit(
+            engine_, std::move(waiting->commit), std::exchange(waiting->done, nullptr));
     });
+    return give_up;
 }
 
-void ClientState::publish(leveret::Message&& message, leveret::WhenFull when_full, Done done) {
-    if (is_forked()) return done(forked_error());
-    Result<Outgoing> encoded = encode(std::move(message));
-    if (!encoded) return done(encoded.error());
+std::uint64_t ClientState::publish(
+    Result<Outgoing>&& encoded, leveret::WhenFull when_full, Done done) {
+    if (is_forked()) encoded = forked_error();
+    if (!encoded) {
+        done(encoded.error());
+        return 0;
+    }
     const std::size_t size = encoded->size();
     const Milliseconds deadline = clock_.now().monotonic + options_.timeout;
     const auto has_room = [&] {
@@ -239,11 +260,29 @@ void ClientState::publish(leveret::Message&& message, leveret::WhenFull when_ful
         const Error error = ending_.value_or(
             Error{"timeout: earlier messages are still unconfirmed", ErrorCode::timeout});
         lock.unlock();
-        return done(error);
+        done(error);
+        return 0;
     }
     ++unconfirmed_;
     unconfirmed_bytes_ += size;
-    enqueue(Publication{std::move(*encoded), deadline, std::move(done)});
+    enqueue(Publication{
+        .message = std::move(*encoded),
+        .deadline = deadline,
+        .done = std::move(done),
+        .ticket = ++last_ticket_});
+    return last_ticket_;
+}
+
+/// A request is no result of a job, so no ack waits for it.
+Abort ClientState::publish_request(Outgoing message, Done done) {
+    std::unique_lock lock(mutex_);
+    ++unconfirmed_;
+    unconfirmed_bytes_ += message.size();
+    const std::uint64_t ticket = ++last_ticket_;
+    lock.unlock();
+    const Milliseconds deadline = engine_.now() + options_.timeout;
+    publisher_->publish({std::move(message), deadline, std::move(done), std::thread::id(), ticket});
+    return [this, ticket](const Error& error) { publisher_->withdraw(ticket, error); };
 }
 
 /// Publishers that wait are woken once for each batch of confirms.
@@ -262,10 +301,12 @@ void ClientState::on_finished(std::size_t bytes) {
     });
 }
 
-Result<void> ClientState::flush() {
-    Result<void> flushed =
-        await<void>([this](Engine&, Done done) { publisher_->flush(std::move(done)); });
-    if (!flushed) return flushed;
+void ClientState::flush(const Done& done) {
+    const Result<void> posted = post([this, done] { publisher_->flush(done); });
+    if (!posted) done(posted);
+}
+
+Result<void> ClientState::flush_callbacks() {
     for (const auto count = callbacks_.posted();
          callbacks_.wait_for_tasks(count, kCallbackWaitMax);)
         continue;
@@ -282,24 +323,15 @@ void ClientState::note_untold(const std::shared_ptr<const Error>& error) {
     untold_.push_back(error);
 }
 
-void ClientState::get(
-    std::string_view queue, Milliseconds wait,
-    std::function<void(Result<std::optional<leveret::Delivery>>)> done) {
+Abort ClientState::get(
+    const Bytes& queue, Milliseconds wait, Finished<std::optional<leveret::Delivery>> done) {
     using Got = std::optional<leveret::Delivery>;
-    if (queue.empty()) return done(invalid("the queue's name is empty"));
-    amqp::Method method = amqp::BasicGet{0, Bytes(queue), false};
-    if (const Result<void> valid = check_names(method); !valid) return done(valid.error());
-    const auto shared = std::make_shared<decltype(done)>(std::move(done));
-    const auto convert = [this, shared](Result<std::unique_ptr<Received>> got) {
-        const auto finish = std::exchange(*shared, nullptr);
-        if (!got) return finish(got.error());
-        finish(*got ? Got(Access::delivery(std::move(*got), shared_from_this())) : Got());
+    auto convert = [this, done = std::move(done)](Result<std::shared_ptr<Received>> got) {
+        done(got.transform([this](const std::shared_ptr<Received>& one) {
+            return one ? Got(Access::delivery(one, shared_from_this())) : Got();
+        }));
     };
-    wait = std::clamp(wait, Milliseconds(0), kWaitMax);
-    const Result<void> posted = post([this, name = Bytes(queue), wait, convert] {
-        start_get(engine_, get_sources_, name, wait, convert);
-    });
-    if (!posted) convert(posted.error());
+    return start_get(engine_, get_sources_, queue, wait, std::move(convert));
 }
 
 bool ClientState::settle(
@@ -345,6 +377,26 @@ void ClientState::call_back(std::function<void()> callback) {
         self->run_guarded("a callback", [&] { std::exchange(callback, nullptr)(); });
     };
     if (!execute(callbacks_, task)) task();
+}
+
+Done ClientState::on_executor(leveret::Callback<Result<void>> callback, bool is_of_publish) {
+    struct Pending {
+        leveret::Callback<Result<void>> callback;
+        Result<void> result = {};
+    };
+    // Copies of the function share the callback, which leaves with the first call.
+    return [this, is_of_publish, pending = std::make_shared<Pending>(std::move(callback))](
+               Result<void> result) {
+        pending->result = std::move(result);
+        std::shared_ptr<const Error> untold;
+        if (is_of_publish && !pending->result) {
+            untold = std::make_shared<Error>(pending->result.error());
+            note_untold(untold);
+        }
+        call_back([pending, untold = std::move(untold)] {
+            std::exchange(pending->callback, nullptr)(pending->result);
+        });
+    };
 }
 
 void ClientState::run_guarded(const char* what, const std::function<void()>& code) {
@@ -398,8 +450,9 @@ void ClientState::on_connection(const std::optional<Error>& loss) {
     });
 }
 
-void ClientState::end_reports() {
+void ClientState::let_go() {
     if (is_forked()) return;
+    if (!is_in_handler() && check_may_wait()) closer_.join();
     // They are destroyed after the lock has been released.
     std::shared_ptr<const Listeners> ended;
     const std::lock_guard lock(executor_mutex_);
@@ -409,7 +462,7 @@ void ClientState::end_reports() {
 Result<void> ClientState::close(std::optional<Milliseconds> limit) {
     if (is_forked()) return forked_error();
     std::optional<Milliseconds> deadline;
-    if (limit) deadline = clock_.now().monotonic + std::clamp(*limit, Milliseconds(0), kWaitMax);
+    if (limit) deadline = clock_.now().monotonic + bounded(*limit);
     std::vector<std::shared_ptr<Stoppable>> consumers;
     {
         const std::lock_guard lock(mutex_);
@@ -427,6 +480,7 @@ Result<void> ClientState::close(std::optional<Milliseconds> limit) {
         else
             consumer->finish();
     }
+    await_publishes(deadline);
     Result<void> result = close_connection(deadline);
     if (deadline)
         callbacks_.wait_for_tasks(
@@ -435,6 +489,24 @@ Result<void> ClientState::close(std::optional<Milliseconds> limit) {
         callbacks_.join();
     if (has_late_handler) return Error{"a handler is still running", ErrorCode::timeout};
     return result;
+}
+
+void ClientState::close_in_background(std::optional<Milliseconds> limit, const Done& done) {
+    if (is_forked() || is_in_handler()) return done(close(limit));
+    if (!closer_.start()) return done(Error{"no thread can be started for the close"});
+    closer_.post([self = shared_from_this(), limit, done] { done(self->close(limit)); });
+}
+
+void ClientState::await_publishes(std::optional<Milliseconds> deadline) {
+    const auto flushed = std::make_shared<std::promise<bool>>();
+    std::future<bool> is_open = flushed->get_future();
+    flush([flushed](const Result<void>& result) { flushed->set_value(result.has_value()); });
+    const auto left_or = [&](Milliseconds otherwise) {
+        return deadline ? *deadline - clock_.now().monotonic : otherwise;
+    };
+    // Each message has its own timeout.
+    if (is_open.wait_for(left_or(kWaitMax)) == std::future_status::ready && is_open.get())
+        callbacks_.wait_for_tasks(callbacks_.posted(), left_or(options_.timeout));
 }
 
 Result<void> ClientState::close_connection(std::optional<Milliseconds> deadline) {

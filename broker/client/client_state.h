@@ -2,10 +2,11 @@
 // event loop, limits the unconfirmed messages, and runs callbacks.
 #pragma once
 
-#include "broker/client/publisher.h"
+#include "broker/client/requester.h"
 #include "broker/client/requests.h"
 #include "broker/client/worker.h"
 
+#include <algorithm>
 #include <atomic>
 #include <future>
 #include <variant>
@@ -33,6 +34,8 @@ public:
 
     Result<void> connect();
     Result<void> close(std::optional<Milliseconds> limit = {});
+    /// `done` gets the result of close() on another thread. A handler or callback closes at once.
+    void close_in_background(std::optional<Milliseconds> limit, const Done& done);
 
     /// Returns true in a forked child, which has none of the client's threads and must leave it alone.
     bool is_forked() const;
@@ -42,6 +45,9 @@ public:
 
     /// Runs the task on the loop's thread, even if the engine ends first. It fails if that has ended.
     Result<void> post(std::function<void()> task);
+    Result<void> post_to_engine(auto task) {
+        return post([this, task = std::move(task)]() mutable { task(engine_); });
+    }
     /// Runs `start` on the loop's thread, and waits until it has called its argument.
     template <class T>
     Result<T> await(std::function<void(Engine&, std::function<void(Result<T>)>)> start) {
@@ -55,18 +61,24 @@ public:
         return result.get();
     }
 
-    /// `done` runs on the loop's thread, or within this call.
-    void publish(leveret::Message&& message, leveret::WhenFull when_full, Done done);
-    Result<void> flush();
-    /// Until the pointer expires, flush() fails with this error of a publish.
-    void note_untold(const std::shared_ptr<const Error>& error);
-    /// `done` runs on the loop's thread, or within this call.
-    void get(
-        std::string_view queue, Milliseconds wait,
-        std::function<void(Result<std::optional<leveret::Delivery>>)> done);
+    /// `done` runs on the loop's thread, or within this call. Returns the ticket for
+    /// Publisher::withdraw().
+    std::uint64_t publish(Result<Outgoing>&& message, leveret::WhenFull when_full, Done done);
+    /// Calls `done` when the earlier messages have their results.
+    void flush(const Done& done);
+    /// Waits for the callbacks so far, and returns the first error of a publish that none has got.
+    Result<void> flush_callbacks();
     /// For Verdict::retry, see start_retry(). Returns false if the engine has ended.
     bool settle(const Received& delivery, Verdict verdict, std::optional<Milliseconds> delay);
-    Result<void> commit(Commit commit);
+
+    // Only the loop's thread may call these four, except for Requester::queue().
+
+    Abort get(
+        const Bytes& queue, Milliseconds wait, Finished<std::optional<leveret::Delivery>> done);
+    /// The commit waits for the earlier messages of `thread`, like an ack.
+    Abort commit(Commit commit, std::thread::id thread, const Done& done);
+    Publisher& publisher() { return *publisher_; }
+    Requester& requester() { return *requester_; }
 
     /// Fails after close().
     Result<void> add(const std::shared_ptr<Stoppable>& consumer);
@@ -79,12 +91,16 @@ public:
     bool execute(Worker& worker, std::function<void()>& task);
     /// Runs a callback of the program on the executor, or within this call after close().
     void call_back(std::function<void()> callback);
+    /// Returns a function that moves `callback` to call_back() with its argument, so that the
+    /// program's objects are never destroyed on the loop's thread.
+    Done on_executor(leveret::Callback<Result<void>> callback, bool is_of_publish);
     /// Runs code of the program on this thread, and reports what it throws.
     void run_guarded(const char* what, const std::function<void()>& code);
     /// Passes the error to ClientOptions::on_error.
     void report(const Error& error);
-    /// Destroys the callbacks of ClientOptions, since this object may outlive the client on any thread.
-    void end_reports();
+    /// Waits for close_in_background(), and destroys the callbacks of ClientOptions, since this
+    /// object may outlive the client on any thread.
+    void let_go();
     /// Returns true within run_guarded().
     bool is_in_handler() const;
 
@@ -110,11 +126,16 @@ private:
     /// Applies the settlement once the earlier messages of its thread are confirmed. See AckOrder.
     void apply_in_order(Settlement& settlement);
     void apply(Settlement& settlement);
+    Abort publish_request(Outgoing message, Done done);
+    /// Until the pointer expires, flush_callbacks() fails with this error of a publish.
+    void note_untold(const std::shared_ptr<const Error>& error);
+    /// Lets the callbacks of unconfirmed messages settle their deliveries.
+    void await_publishes(std::optional<Milliseconds> deadline);
     void on_finished(std::size_t bytes);
     void on_host_gone();
     void on_end(const Error& error);
     void on_connection(const std::optional<Error>& loss);
-    /// Returns null after end_reports().
+    /// Returns null after let_go().
     std::shared_ptr<const Listeners> listeners();
     Result<void> close_connection(std::optional<Milliseconds> deadline);
 
@@ -134,6 +155,8 @@ private:
     Engine engine_;
     const std::shared_ptr<Publisher> publisher_ =
         std::make_shared<Publisher>(engine_, [this](std::size_t bytes) { on_finished(bytes); });
+    const std::shared_ptr<Requester> requester_ =
+        std::make_shared<Requester>(engine_, std::bind_front(&ClientState::publish_request, this));
     /// These messages have their result, and still count as unconfirmed.
     std::size_t finished_ = 0;
     std::size_t finished_bytes_ = 0;
@@ -144,6 +167,7 @@ private:
     std::condition_variable changed_;
     std::vector<Work> mailbox_;                          // guarded by mutex_
     std::optional<Error> ending_;                        // guarded by mutex_
+    std::uint64_t last_ticket_ = 0;                      // guarded by mutex_
     std::size_t unconfirmed_ = 0;                        // guarded by mutex_
     std::size_t unconfirmed_bytes_ = 0;                  // guarded by mutex_
     std::vector<std::shared_ptr<Stoppable>> consumers_;  // guarded by mutex_
@@ -158,6 +182,7 @@ private:
     /// It is set until the engine has ended.
     std::atomic<std::thread::id> loop_thread_{std::thread::id()};
     Worker callbacks_{"leveret calls"};
+    Worker closer_{"leveret close"};
 };
 
 /// Builds the public classes, whose constructors are private.
@@ -169,12 +194,17 @@ struct Access {
         return leveret::Consumer(std::move(state));
     }
     static leveret::Delivery delivery(
-        std::unique_ptr<Received> received, std::shared_ptr<ClientState> client) {
-        received->client = std::move(client);
-        return leveret::Delivery(std::move(received));
+        std::shared_ptr<Received> received, std::shared_ptr<ClientState> client) {
+        return {std::move(received), std::move(client)};
     }
-    static std::unique_ptr<Received>& received(leveret::Delivery& delivery) {
-        return delivery.received_;
+    /// Returns null unless the delivery belongs to the client, and is unsettled.
+    static Received* unsettled(const leveret::Delivery& delivery, const ClientState& client) {
+        const bool is_open = delivery.client_.get() == &client && delivery.received_->source;
+        return is_open ? delivery.received_.get() : nullptr;
+    }
+    template <class T>
+    static leveret::Call<T> call(std::shared_ptr<Operation> operation, auto take) {
+        return {std::move(operation), std::move(take)};
     }
 };
 
@@ -183,5 +213,8 @@ Result<leveret::Client> start_client(std::unique_ptr<Host> host, leveret::Client
 
 /// Longer waits are cut to this, so that no deadline overflows.
 inline constexpr Milliseconds kWaitMax = std::chrono::hours(24 * 365 * 10);
+inline Milliseconds bounded(Milliseconds wait) {
+    return std::clamp(wait, Milliseconds(0), kWaitMax);
+}
 
 }  // namespace lvt::api

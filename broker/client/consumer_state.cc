@@ -9,34 +9,84 @@ constexpr int kDeliveriesPerTask = 64;
 
 }  // namespace
 
-Result<void> ConsumerState::start(amqp::BasicConsume method, leveret::ConsumeOptions options) {
-    if (Result<void> added = client_->add(shared_from_this()); !added) return added;
-    if (!client_->prepare(worker_))
-        return Error{"no thread can be started for the handler", ErrorCode::other};
-    return client_->await<void>([&](Engine& engine, Done done) {
-        const auto subscription = std::make_shared<Subscription>(
-            engine, std::move(method), std::move(options), shared_from_this(), std::move(done));
-        subscription_ = subscription;
+void ConsumerState::start(
+    Operation& operation, const amqp::BasicConsume& method, const leveret::ConsumeOptions& options,
+    const Done& done) {
+    if (const Result<void> added = client_->add(shared_from_this()); !added) return done(added);
+    if (!client_->prepare(worker_)) return done(Error{"no thread can be started for the handler"});
+    operation.run(done, [self = shared_from_this(), method, options](Engine& engine, Done started) {
+        const auto subscription =
+            std::make_shared<Subscription>(engine, method, options, self, std::move(started));
+        self->subscription_ = subscription;
         engine.add(subscription);
+        return [weak = self->subscription_](const Error& error) {
+            if (const auto alive = weak.lock()) alive->abort_start(error);
+        };
     });
 }
 
 void ConsumerState::cancel() {
     if (client_->is_forked()) return;
     stop();
-    // If the client has ended, so has the subscription.
-    static_cast<void>(client_->await<void>([this](Engine&, const Done& done) {
-        const auto subscription = subscription_.lock();
-        subscription ? subscription->cancel(done) : done({});
-    }));
+    const auto begin = [this](Operation&, const Done& done) { cancel(done); };
+    static_cast<void>(std::make_shared<Operation>(client_, begin)->wait());
     finish();
 }
 
-void ConsumerState::ask() {
-    if (client_->is_forked()) return;
-    const std::lock_guard lock(mutex_);
-    ++demand_;
+void ConsumerState::cancel(const Done& done) {
+    if (client_->is_forked()) return done({});
+    stop();
+    const bool may_wait = !client_->is_in_handler();
+    const auto on_ended = [self = shared_from_this(), may_wait, done](const Result<void>&) {
+        std::unique_lock lock(self->mutex_);
+        if (self->is_running_ && may_wait) return self->on_idle_.push_back(done);
+        lock.unlock();
+        done({});
+    };
+    const Result<void> posted = client_->post([self = shared_from_this(), on_ended] {
+        const auto subscription = self->subscription_.lock();
+        subscription ? subscription->cancel(on_ended) : on_ended({});
+    });
+    // If the client has ended, so has the subscription.
+    if (!posted) on_ended({});
+}
+
+void ConsumerState::receive(Operation& operation, Finished<leveret::Delivery> done) {
+    if (client_->is_forked())
+        return done(Error{"the consumer belongs to the parent process", ErrorCode::closed});
+    std::unique_lock lock(mutex_);
+    if (const std::optional<Error> ending = ending_) {
+        lock.unlock();
+        return done(*ending);
+    }
+    receivers_.push_back({operation.shared_from_this(), std::move(done)});
     if (!is_scheduled_) schedule();
+    lock.unlock();
+    operation.abort_with(
+        [weak = weak_from_this(), call = operation.weak_from_this()](const Error& error) {
+            const auto self = weak.lock();
+            if (const auto alive = call.lock(); self && alive) self->withdraw(*alive, error);
+        });
+}
+
+void ConsumerState::withdraw(const Operation& operation, const Error& error) {
+    std::unique_lock lock(mutex_);
+    const auto found = std::ranges::find(
+        receivers_, &operation, [](const Receiver& one) { return one.operation.get(); });
+    if (found == receivers_.end()) return;
+    const Receiver receiver = std::move(*found);
+    receivers_.erase(found);
+    lock.unlock();
+    receiver.done(error);
+}
+
+void ConsumerState::on_ended(const Error& reason) {
+    const Error ending{reason.message, ErrorCode::closed};
+    std::unique_lock lock(mutex_);
+    ending_ = ending;
+    const std::deque<Receiver> receivers = std::exchange(receivers_, {});
+    lock.unlock();
+    for (const Receiver& receiver : receivers) receiver.done(ending);
 }
 
 void ConsumerState::stop() {
@@ -76,7 +126,7 @@ bool ConsumerState::wait_for_handler(Milliseconds limit) {
 }
 
 void ConsumerState::release() {
-    leveret::Client::Handler handler;
+    Handler handler;
     {
         const std::lock_guard lock(mutex_);
         handler.swap(handler_);
@@ -119,16 +169,15 @@ bool ConsumerState::await_stored_attempt(const Received& delivery) {
     return channel->is_open();
 }
 
-void ConsumerState::call_handler(std::unique_ptr<Received> delivery) {
+void ConsumerState::call_handler(std::shared_ptr<Received> delivery) {
     try {
         client_->run_guarded(
             "a handler", [&] { handler_(Access::delivery(std::move(delivery), client_)); });
     } catch (...) {
         // The thread ends, so a close must not wait for it.
-        const std::lock_guard lock(mutex_);
+        std::unique_lock lock(mutex_);
         is_stopped_ = true;
-        is_running_ = false;
-        changed_.notify_all();
+        end_run(lock);
         throw;
     }
 }
@@ -138,14 +187,22 @@ void ConsumerState::run() {
     if (is_stopped_) return;
     is_running_ = true;
     for (int count = 0; count < kDeliveriesPerTask && has_work(); ++count) {
-        --demand_;
-        std::unique_ptr<Received> next = std::move(waiting_.front());
+        Receiver receiver;
+        if (!has_handler_) {
+            receiver = std::move(receivers_.front());
+            receivers_.pop_front();
+        }
+        std::shared_ptr<Received> next = std::move(waiting_.front());
         waiting_.pop_front();
         lock.unlock();
         const bool may_begin = !next->awaits_stored_attempt || await_stored_attempt(*next);
-        if (may_begin) call_handler(std::move(next));
+        if (may_begin && has_handler_)
+            call_handler(std::move(next));
+        else if (may_begin)
+            receiver.done(Access::delivery(std::move(next), client_));
+        else if (!has_handler_)
+            receive(*receiver.operation, std::move(receiver.done));
         lock.lock();
-        if (!may_begin) ++demand_;
     }
     if (is_stopped_) {
         lock.unlock();
@@ -156,9 +213,16 @@ void ConsumerState::run() {
         release();
         lock.lock();
     }
+    end_run(lock);
+}
+
+void ConsumerState::end_run(std::unique_lock<std::mutex>& lock) {
     is_running_ = false;
     changed_.notify_all();
     schedule();
+    const std::vector<Done> waiting = std::exchange(on_idle_, {});
+    lock.unlock();
+    for (const Done& done : waiting) done({});
 }
 
 }  // namespace lvt::api

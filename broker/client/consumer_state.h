@@ -1,7 +1,7 @@
 // ConsumerState: passes a subscription's deliveries to its handler, one at a time.
 #pragma once
 
-#include "broker/client/client_state.h"
+#include "broker/client/operation.h"
 #include "broker/client/subscription.h"
 
 namespace lvt::api {
@@ -11,17 +11,22 @@ class ConsumerState final : public Inbox,
                             public Stoppable,
                             public std::enable_shared_from_this<ConsumerState> {
 public:
-    /// With `is_on_demand`, the handler gets one delivery for each call of ask().
-    ConsumerState(
-        std::shared_ptr<ClientState> client, leveret::Client::Handler handler, bool is_on_demand)
-        : client_(std::move(client)),
-          handler_(std::move(handler)),
-          demand_(is_on_demand ? 0 : UINT64_MAX) {}
+    using Handler = leveret::Callback<leveret::Delivery>;
 
-    Result<void> start(amqp::BasicConsume method, leveret::ConsumeOptions options);
+    /// Without a handler, the deliveries wait for receive(). They stay in the client until then,
+    /// which can return them without counting them as delivered.
+    ConsumerState(std::shared_ptr<ClientState> client, Handler handler)
+        : client_(std::move(client)), has_handler_(handler), handler_(std::move(handler)) {}
+
+    const std::shared_ptr<ClientState>& client() const { return client_; }
+    void start(
+        Operation& operation, const amqp::BasicConsume& method,
+        const leveret::ConsumeOptions& options, const Done& done);
     /// Works like stop() and finish(), and ends the subscription in between.
     void cancel();
-    void ask();
+    /// Calls `done` when the subscription has ended, and a handler that cancel() would wait for too.
+    void cancel(const Done& done);
+    void receive(Operation& operation, Finished<leveret::Delivery> done);
 
     void stop() override;
     void unsubscribe() override;
@@ -30,19 +35,31 @@ public:
     void push(Deliveries deliveries) override;
     Deliveries take_back() override;
     bool is_busy() override;
+    void on_ended(const Error& reason) override;
 
 private:
+    struct Receiver {
+        std::shared_ptr<Operation> operation;
+        Finished<leveret::Delivery> done;
+    };
+
     /// Requires mutex_.
-    bool has_work() const { return !is_stopped_ && !waiting_.empty() && demand_ > 0; }
+    bool has_work() const {
+        return !is_stopped_ && !waiting_.empty() && (has_handler_ || !receivers_.empty());
+    }
+    void withdraw(const Operation& operation, const Error& error);
+    /// Requires that `lock` holds mutex_, and releases it.
+    void end_run(std::unique_lock<std::mutex>& lock);
     void schedule();
     void run();
     /// Returns false if the delivery's channel is lost meanwhile, so that its job must not begin.
     bool await_stored_attempt(const Received& delivery);
-    void call_handler(std::unique_ptr<Received> delivery);
+    void call_handler(std::shared_ptr<Received> delivery);
     /// Destroys the handler, and leaves the client's list.
     void release();
 
     const std::shared_ptr<ClientState> client_;
+    const bool has_handler_;
     /// It belongs to the loop's thread.
     std::weak_ptr<Subscription> subscription_;
     Worker worker_{"leveret handler"};
@@ -50,12 +67,14 @@ private:
     std::mutex mutex_;
     std::condition_variable changed_;
     /// It is read without the mutex while is_running_ is set.
-    leveret::Client::Handler handler_;
-    Deliveries waiting_;         // guarded by mutex_
-    std::uint64_t demand_;       // guarded by mutex_
-    bool is_scheduled_ = false;  // guarded by mutex_
-    bool is_running_ = false;    // guarded by mutex_
-    bool is_stopped_ = false;    // guarded by mutex_
+    Handler handler_;
+    Deliveries waiting_;              // guarded by mutex_
+    std::deque<Receiver> receivers_;  // guarded by mutex_
+    std::vector<Done> on_idle_;       // guarded by mutex_
+    std::optional<Error> ending_;     // guarded by mutex_
+    bool is_scheduled_ = false;       // guarded by mutex_
+    bool is_running_ = false;         // guarded by mutex_
+    bool is_stopped_ = false;         // guarded by mutex_
 };
 
 }  // namespace lvt::api

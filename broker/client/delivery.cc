@@ -11,26 +11,71 @@ namespace {
 using lvt::api::Received;
 using lvt::api::Verdict;
 
-bool settle(Received* received, Verdict verdict, std::optional<lvt::Milliseconds> delay = {}) {
-    if (!received || !received->client) return false;
-    const auto client = std::move(received->client);
-    const bool is_sent = client->settle(*received, verdict, delay);
+bool settle(
+    lvt::api::ClientState* client, Received& received, Verdict verdict,
+    std::optional<lvt::Milliseconds> delay = {}) {
+    if (!client || !received.source) return false;
+    const bool is_sent = client->settle(received, verdict, delay);
     // A consumer that has timed out resumes when nothing refers to its source any more.
-    received->source.reset();
+    received.source.reset();
     return is_sent;
+}
+
+Result<lvt::api::Outgoing> answer_to(const Received& request, Message answer) {
+    const lvt::amqp::Properties asked(request.message->properties());
+    answer.exchange.clear();
+    answer.routing_key = asked.reply_to().value_or("");
+    answer.properties.correlation_id = asked.correlation_id().value_or("");
+    answer.mandatory = false;
+    if (answer.routing_key.empty())
+        return lvt::api::invalid("the message is no request, since it has no reply_to");
+    return lvt::api::encode(std::move(answer));
+}
+
+/// Takes over the deliveries, unless it fails.
+Result<lvt::api::Commit> commit_of(
+    const lvt::api::ClientState& client, std::vector<Message> messages,
+    const std::vector<Delivery>& deliveries) {
+    using lvt::api::Access;
+    using lvt::api::invalid;
+    lvt::api::Commit commit;
+    for (Message& message : messages) {
+        Result<lvt::api::Outgoing> encoded = lvt::api::encode(std::move(message));
+        if (!encoded) return encoded.error();
+        commit.messages.push_back(std::move(*encoded));
+    }
+    for (const Delivery& delivery : deliveries) {
+        const Received* const one = Access::unsettled(delivery, client);
+        if (!one) return invalid("a delivery is settled already, or belongs to another client");
+        if (!one->source->is_transactional)
+            return invalid("a delivery's consumer lacks ConsumeOptions::transactional");
+        commit.deliveries.push_back(std::make_shared<Received>(*one));
+        if (one->source != commit.deliveries.front()->source)
+            return invalid("the deliveries come from two consumers, or from before a reconnect");
+    }
+    for (const Delivery& delivery : deliveries) Access::unsettled(delivery, client)->source.reset();
+    return commit;
 }
 
 }  // namespace
 
-Delivery::Delivery(std::unique_ptr<Received> received) : received_(std::move(received)) {}
-Delivery::Delivery(Delivery&&) noexcept = default;
+Delivery::Delivery(
+    std::shared_ptr<Received> received, std::shared_ptr<lvt::api::ClientState> client)
+    : received_(std::move(received)), client_(std::move(client)) {}
+
+// NOLINTBEGIN(performance-move-constructor-init): the other object stays readable.
+Delivery::Delivery(Delivery&& other) noexcept
+    : received_(other.received_), client_(std::move(other.client_)) {}
+// NOLINTEND(performance-move-constructor-init)
 
 Delivery& Delivery::operator=(Delivery&& other) noexcept {
-    const Delivery previous(std::exchange(received_, std::move(other.received_)));
+    Delivery previous(std::move(other));
+    received_.swap(previous.received_);
+    client_.swap(previous.client_);
     return *this;
 }
 
-Delivery::~Delivery() { settle(received_.get(), Verdict::retry); }
+Delivery::~Delivery() { settle(client_.get(), *received_, Verdict::retry); }
 
 std::string_view Delivery::body() const { return received_->message->body(); }
 std::string_view Delivery::exchange() const { return received_->message->exchange(); }
@@ -52,13 +97,23 @@ Properties Delivery::properties() const {
     return lvt::api::decode_properties(received_->message->properties());
 }
 
-bool Delivery::ack() { return settle(received_.get(), Verdict::ack); }
-bool Delivery::reject() { return settle(received_.get(), Verdict::discard); }
-bool Delivery::requeue() { return settle(received_.get(), Verdict::requeue); }
+bool Delivery::ack() { return settle(client_.get(), *received_, Verdict::ack); }
+bool Delivery::reject() { return settle(client_.get(), *received_, Verdict::discard); }
+bool Delivery::requeue() { return settle(client_.get(), *received_, Verdict::requeue); }
 
 bool Delivery::requeue(std::chrono::milliseconds delay) {
-    const auto bounded = std::clamp(delay, lvt::Milliseconds(0), lvt::api::kWaitMax);
-    return settle(received_.get(), Verdict::retry, bounded);
+    return settle(client_.get(), *received_, Verdict::retry, lvt::api::bounded(delay));
+}
+
+Result<void> Delivery::reply(Message answer) {
+    return publish_call(client_, answer_to(*received_, std::move(answer)), WhenFull::wait)
+        .wait()
+        .transform([this] { ack(); });
+}
+
+Call<void> Delivery::async_reply(Message answer) {
+    auto sent = publish_call(client_, answer_to(*received_, std::move(answer)), WhenFull::exceed);
+    return sent.transform([request = std::move(*this)]() mutable { request.ack(); });
 }
 
 Consumer::Consumer(std::shared_ptr<lvt::api::ConsumerState> state) : state_(std::move(state)) {}
@@ -76,6 +131,20 @@ void Consumer::cancel() {
     if (const auto state = state_) state->cancel();
 }
 
+Call<void> Consumer::async_cancel() {
+    return lvt::api::make_call<void>(
+        state_->client(), [state = state_](lvt::api::Operation& operation, lvt::api::Done done) {
+            state->cancel(operation.interruptible(std::move(done)));
+        });
+}
+
+Call<Delivery> Consumer::async_receive() {
+    return lvt::api::make_call<Delivery>(
+        state_->client(), [state = state_](lvt::api::Operation& operation, auto done) {
+            state->receive(operation, std::move(done));
+        });
+}
+
 Transaction::Transaction(std::shared_ptr<lvt::api::ClientState> client)
     : client_(std::move(client)) {}
 Transaction::Transaction(Transaction&&) noexcept = default;
@@ -90,31 +159,26 @@ void Transaction::rollback() {
     deliveries_.clear();
 }
 
-Result<void> Transaction::commit() {
-    using lvt::api::Access;
-    using lvt::api::invalid;
-    std::vector<Delivery> deliveries = std::exchange(deliveries_, {});
-    lvt::api::Commit commit;
-    for (Message& message : std::exchange(messages_, {})) {
-        Result<lvt::api::Outgoing> encoded = lvt::api::encode(std::move(message));
-        if (!encoded) return encoded.error();
-        commit.messages.push_back(std::move(*encoded));
-    }
-    for (Delivery& delivery : deliveries) {
-        const Received* const one = Access::received(delivery).get();
-        if (!one || one->client != client_)
-            return invalid("a delivery is settled already, or belongs to another client");
-        if (!one->source->is_transactional)
-            return invalid("a delivery's consumer lacks ConsumeOptions::transactional");
-        if (one->source != Access::received(deliveries.front())->source)
-            return invalid("the deliveries come from two consumers, or from before a reconnect");
-    }
-    for (Delivery& delivery : deliveries) {
-        commit.deliveries.push_back(std::move(Access::received(delivery)));
-        commit.deliveries.back()->client.reset();
-    }
-    if (commit.messages.empty() && commit.deliveries.empty()) return {};
-    return client_->commit(std::move(commit));
+Result<void> Transaction::commit() { return async_commit().wait(); }
+
+Call<void> Transaction::async_commit() {
+    using lvt::api::Done;
+    auto begin = [messages = std::exchange(messages_, {}),
+                  deliveries = std::exchange(deliveries_, {})](
+                     lvt::api::Operation& operation, const Done& done) mutable {
+        if (messages.empty() && deliveries.empty()) return done({});
+        lvt::api::ClientState& client = operation.client();
+        Result<lvt::api::Commit> commit = commit_of(client, std::move(messages), deliveries);
+        deliveries.clear();
+        if (!commit) return done(commit.error());
+        operation.run(
+            done,
+            [&client, commit = std::move(*commit), thread = std::this_thread::get_id()](
+                lvt::api::Engine&, const Done& finished) mutable {
+                return client.commit(std::move(commit), thread, finished);
+            });
+    };
+    return lvt::api::make_call<void>(client_, std::move(begin));
 }
 
 }  // namespace leveret

@@ -10,7 +10,11 @@
 
 namespace lvt::api {
 
-using Done = std::function<void(Result<void>)>;
+template <class T>
+using Finished = std::function<void(Result<T>)>;
+using Done = Finished<void>;
+/// Ends a piece of work with this error, unless it has its result. It runs on the loop's thread.
+using Abort = std::function<void(const Error&)>;
 
 /// After the deadline of a close, the broker gets this long to confirm it.
 inline constexpr Milliseconds kLastCloseTimeout{250};

@@ -23,8 +23,9 @@ public:
     void publish(std::uint16_t channel, const Outgoing& message) override {
         session().publish(channel, message);
     }
-    void settle(std::uint16_t channel, std::uint64_t tag, Verdict verdict) override {
-        session().settle(channel, tag, verdict);
+    void settle(
+        std::uint16_t channel, std::uint64_t tag, Verdict verdict, Milliseconds delay) override {
+        session().settle(channel, tag, verdict, delay);
     }
     bool withdraw(std::uint16_t channel, std::optional<std::uint64_t> first_tag) override {
         return session().withdraw(channel, first_tag);

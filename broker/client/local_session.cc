@@ -138,16 +138,20 @@ void LocalSession::publish(std::uint16_t number, const Outgoing& message) {
     core_.publish(ChannelId(number), seqno, std::move(built), message.mandatory);
 }
 
-void LocalSession::settle(std::uint16_t number, std::uint64_t tag, Verdict verdict) {
+void LocalSession::settle(
+    std::uint16_t number, std::uint64_t tag, Verdict verdict, Milliseconds delay) {
     const ChannelId id(number);
     const ChannelState* const channel = listening(id);
     if (!channel) return;
+    const broker::DeliveryRun run{channel->slot, tag - 1, 1};
+    if (verdict == Verdict::postpone)
+        return core_.postpone(id, run, static_cast<std::uint64_t>(delay.count()));
     using broker::Outcome;
     const Outcome otherwise = verdict == Verdict::discard ? Outcome::discard : Outcome::requeue;
     const Outcome outcome = verdict == Verdict::ack ? Outcome::ack : otherwise;
     core_.settle(
         id,
-        {channel->slot, tag - 1, 1},
+        run,
         outcome,
         verdict == Verdict::retry ? broker::ReturnedBy::rejection : broker::ReturnedBy::client);
 }

@@ -42,7 +42,7 @@ public:
     Result<void> check(const Outgoing& message) const;
     void call(std::uint16_t number, amqp::Method method);
     void publish(std::uint16_t number, const Outgoing& message);
-    void settle(std::uint16_t number, std::uint64_t tag, Verdict verdict);
+    void settle(std::uint16_t number, std::uint64_t tag, Verdict verdict, Milliseconds delay);
     bool withdraw(std::uint16_t number, std::optional<std::uint64_t> first_tag);
     void close_channel(std::uint16_t number);
     void close();

@@ -1,5 +1,6 @@
 #include "broker/client/network_host.h"
 
+#include "protocol/amqp/postpone.h"
 #include "storage/named_thread.h"
 
 #include <fmt/format.h>
@@ -43,6 +44,12 @@ public:
         const auto platform = endpoint_.server_properties().find("platform");
         return platform && platform->string().value_or("").starts_with("Erlang");
     }
+    bool holds_delays() const override {
+        const auto all = endpoint_.server_properties().find("capabilities");
+        return all && amqp::TableView(all->table().value_or(""))
+                          .find(amqp::kPostponeCapability)
+                          .has_value();
+    }
 
     Result<void> check(const Outgoing& message) const override {
         if (message.properties.size() + kHeaderFrameBytes <= endpoint_.frame_max()) return {};
@@ -62,9 +69,13 @@ public:
         endpoint_.publish(channel, message, message.mandatory);
     }
 
-    void settle(std::uint16_t channel, std::uint64_t tag, Verdict verdict) override {
+    void settle(
+        std::uint16_t channel, std::uint64_t tag, Verdict verdict, Milliseconds delay) override {
         if (verdict == Verdict::ack)
             endpoint_.send(channel, amqp::BasicAck{tag, false});
+        else if (verdict == Verdict::postpone)
+            endpoint_.send(
+                channel, amqp::Postpone{tag, static_cast<std::uint64_t>(delay.count())}.method());
         else if (verdict == Verdict::requeue)
             endpoint_.send(channel, amqp::BasicNack{tag, false, true});
         else

@@ -64,6 +64,20 @@ void Publisher::publish(Publication&& publication) {
         route->waiting.push_back(std::move(publication));
 }
 
+void Publisher::withdraw(std::uint64_t ticket, const Error& error) {
+    for (const auto& [exchange, route] : routes_) {
+        // A sent message stays, as in expire().
+        for (auto& [number, one] : route->sent)
+            if (one.ticket == ticket) return finish(one, error);
+        const auto found = std::ranges::find(route->waiting, ticket, &Publication::ticket);
+        if (found == route->waiting.end()) continue;
+        if (!found->done) return;
+        Publication unsent = std::move(*found);
+        route->waiting.erase(found);
+        return finish(unsent, error);
+    }
+}
+
 void Publisher::flush(Done done) {
     if (ending_) return done(*ending_);
     if (unfinished_ == 0) return done({});

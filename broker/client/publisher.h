@@ -15,6 +15,8 @@ struct Publication {
     /// It is empty once it has been called.
     Done done;
     std::thread::id thread = std::this_thread::get_id();
+    /// It names the message for withdraw().
+    std::uint64_t ticket = 0;
     /// The publisher numbers its messages in the order of their arrival.
     std::uint64_t id = 0;
     /// No other message is unconfirmed on the channel together with this one.
@@ -29,6 +31,8 @@ public:
         : engine_(engine), on_finished_(std::move(on_finished)) {}
 
     void publish(Publication&& publication);
+    /// Fails the message unless it has its result. It is not sent any more.
+    void withdraw(std::uint64_t ticket, const Error& error);
     /// Calls `done` when all earlier messages have their result.
     void flush(Done done);
     AckOrder& ack_order() { return ack_order_; }

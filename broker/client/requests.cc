@@ -17,7 +17,7 @@ constexpr std::size_t kGetSourcesMax = 32;
 template <class Value>
 class Request : public Job {
 public:
-    using Finished = std::function<void(Result<Value>)>;
+    using Finished = api::Finished<Value>;
 
     Request(Engine& engine, Finished done, Milliseconds extra_time = Milliseconds(0))
         : engine_(engine),
@@ -127,7 +127,7 @@ private:
     Topology::Entries forgotten_;
 };
 
-class GetRequest final : public Request<std::unique_ptr<Received>> {
+class GetRequest final : public Request<std::shared_ptr<Received>> {
 public:
     GetRequest(Engine& engine, GetSources& sources, Bytes queue, Milliseconds wait, Finished done)
         : Request(engine, std::move(done), wait),
@@ -171,15 +171,23 @@ private:
             if (!engine().may_repeat(reply.error())) finish(reply.error());
             return;
         }
-        auto received = std::make_unique<Received>(
+        auto received = std::make_shared<Received>(
             Received{std::exchange(static_cast<GetSource&>(*source).got, {}), source});
-        if (received->message && is_finished()) return source->settle(*received, Verdict::requeue);
+        if (received->message && is_finished()) return give_back(*received);
         if (received->message) return finish(std::move(received));
         source->on_settled(*received);
-        if (engine().now() >= wait_until_) return finish(std::unique_ptr<Received>());
+        if (engine().now() >= wait_until_) return finish(std::shared_ptr<Received>());
         poll_at_ = std::min(wait_until_, engine().now() + pause_);
         pause_ = std::min(kPollMax, 2 * pause_);
         engine().wake_at(poll_at_);
+    }
+
+    /// Nobody has seen the message, so it must not count as failed. Only a close can say that.
+    void give_back(const Received& unseen) {
+        Source& source = *unseen.source;
+        if (source.unsettled > 1 || !source.channel->withdraw(unseen.tag))
+            return source.settle(unseen, Verdict::requeue);
+        source.channel->close();
     }
 
     /// It keeps a message from its arrival until the reply that follows.
@@ -292,14 +300,14 @@ private:
 
     Commit commit_;
     Engine::AckWaits earlier_acks_;
-    std::vector<std::unique_ptr<Received>> acked_;
+    std::vector<std::shared_ptr<Received>> acked_;
     bool is_sent_ = false;
 };
 
 /// Holds a delivery that has no running consumer.
 class Retry final : public Job {
 public:
-    Retry(Engine& engine, std::unique_ptr<Received> delivery, Milliseconds delay)
+    Retry(Engine& engine, std::shared_ptr<Received> delivery, Milliseconds delay)
         : engine_(engine), delivery_(std::move(delivery)), due_at_(engine.now() + delay) {}
 
     void advance() override {
@@ -313,9 +321,16 @@ public:
 
 private:
     Engine& engine_;
-    const std::unique_ptr<Received> delivery_;
+    const std::shared_ptr<Received> delivery_;
     const Milliseconds due_at_;
 };
+
+Abort start_job(Engine& engine, const std::shared_ptr<Job>& job) {
+    engine.add(job);
+    return [weak = std::weak_ptr(job)](const Error& error) {
+        if (const auto alive = weak.lock()) alive->fail(error);
+    };
+}
 
 }  // namespace
 
@@ -341,27 +356,31 @@ void ask_for_type(Engine& engine, const Bytes& queue, std::function<void(Result<
 }
 
 void start_retry(
-    Engine& engine, std::unique_ptr<Received> delivery, std::optional<Milliseconds> delay) {
+    Engine& engine, std::shared_ptr<Received> delivery, std::optional<Milliseconds> delay) {
     const std::shared_ptr<Source> source = delivery->source;
+    if (const Milliseconds held = source->broker_delay(*delivery, delay); held.count() > 0)
+        return source->settle(*delivery, Verdict::postpone, held);
     if (source->retry_later(delivery, delay)) return;
     engine.add(
         std::make_shared<Retry>(engine, std::move(delivery), delay.value_or(Milliseconds(0))));
 }
 
-void start_call(
-    Engine& engine, amqp::Method method, std::function<void(Result<amqp::Method>)> done) {
-    engine.add(std::make_shared<CallRequest>(engine, std::move(method), std::move(done)));
+Abort start_call(Engine& engine, amqp::Method method, Finished<amqp::Method> done) {
+    return start_job(
+        engine, std::make_shared<CallRequest>(engine, std::move(method), std::move(done)));
 }
 
-void start_get(
+Abort start_get(
     Engine& engine, GetSources& sources, Bytes queue, Milliseconds wait,
-    std::function<void(Result<std::unique_ptr<Received>>)> done) {
-    engine.add(
+    Finished<std::shared_ptr<Received>> done) {
+    return start_job(
+        engine,
         std::make_shared<GetRequest>(engine, sources, std::move(queue), wait, std::move(done)));
 }
 
-void start_commit(Engine& engine, Commit commit, Done done) {
-    engine.add(std::make_shared<CommitRequest>(engine, std::move(commit), std::move(done)));
+Abort start_commit(Engine& engine, Commit commit, Done done) {
+    return start_job(
+        engine, std::make_shared<CommitRequest>(engine, std::move(commit), std::move(done)));
 }
 
 }  // namespace lvt::api

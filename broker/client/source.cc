@@ -4,9 +4,9 @@
 
 namespace lvt::api {
 
-void Source::settle(const Received& delivery, Verdict verdict) {
+void Source::settle(const Received& delivery, Verdict verdict, Milliseconds delay) {
     // RabbitMQ's streams take only acks, and the other verdicts mean the same there.
-    channel->settle(delivery.tag, delivery.offset ? Verdict::ack : verdict);
+    channel->settle(delivery.tag, delivery.offset ? Verdict::ack : verdict, delay);
     if (is_transactional) {
         const bool frees_id = verdict == Verdict::ack || verdict == Verdict::discard;
         const auto token = frees_id && delivery.message
@@ -15,6 +15,12 @@ void Source::settle(const Received& delivery, Verdict verdict) {
         commit(delivery.source, [token](const Result<void>&, bool) {});
     }
     if (channel->is_open()) on_settled(delivery);
+}
+
+Milliseconds Source::broker_delay(
+    const Received& delivery, std::optional<Milliseconds> delay) const {
+    // A stream cannot take a message back.
+    return !delivery.offset && channel->holds_delays() ? delay.value_or(backoff) : Milliseconds(0);
 }
 
 void Source::on_settled(const Received&) {

@@ -5,7 +5,6 @@
 
 namespace lvt::api {
 
-class ClientState;
 struct Received;
 
 /// Other threads may read the constant members, and call `channel->is_open()`.
@@ -16,11 +15,14 @@ public:
     virtual ~Source() = default;
 
     /// Sends the verdict, unless the channel has ended.
-    virtual void settle(const Received& delivery, Verdict verdict);
+    void settle(const Received& delivery, Verdict verdict, Milliseconds delay = {});
+    /// Returns for how long the broker is to hold a delivery that has failed, or 0 if that is left
+    /// to the client. `delay` is the program's wish.
+    Milliseconds broker_delay(const Received& delivery, std::optional<Milliseconds> delay) const;
     /// Takes the delivery, and requeues it after `delay` or else the consumer's retry delay. Returns
     /// false, and leaves it alone, if the source has no running consumer.
     virtual bool retry_later(
-        std::unique_ptr<Received>& /*delivery*/, std::optional<Milliseconds> /*delay*/) {
+        std::shared_ptr<Received>& /*delivery*/, std::optional<Milliseconds> /*delay*/) {
         return false;
     }
     /// A transaction has committed the ack of a delivery.
@@ -35,6 +37,8 @@ public:
     const ChannelPtr channel;
     const bool is_transactional;
     std::size_t unsettled = 0;
+    /// This is the least back-off with which the client has declared the queue, or 0.
+    Milliseconds backoff{0};
     /// If it is set, it is called before each of the program's own verdicts is sent.
     std::function<void(Verdict)> before_verdict;
 
@@ -46,13 +50,12 @@ private:
 
 /// This is what a leveret::Delivery holds.
 struct Received : Incoming {
+    /// In a leveret::Delivery, it is null once that is settled.
     std::shared_ptr<Source> source;
     /// It is set if the message comes from a stream.
     std::optional<std::uint64_t> offset = {};
     /// The client has given a stream's message to the handler this many times before.
     std::uint32_t repeats = 0;
-    /// It is set while the program may settle the delivery.
-    std::shared_ptr<ClientState> client = {};
 };
 
 }  // namespace lvt::api

@@ -42,10 +42,12 @@ void restore_queue(Engine& engine, const std::vector<amqp::Method>& methods, std
 class Subscription::Feed final : public Source {
 public:
     Feed(ChannelPtr channel, const std::shared_ptr<Subscription>& owner)
-        : Source(std::move(channel), owner->options_.transactional), owner_(owner) {}
+        : Source(std::move(channel), owner->options_.transactional), owner_(owner) {
+        backoff = owner->engine_.topology().backoff_of(owner->method_.queue);
+    }
 
     bool retry_later(
-        std::unique_ptr<Received>& delivery, std::optional<Milliseconds> delay) override {
+        std::shared_ptr<Received>& delivery, std::optional<Milliseconds> delay) override {
         const auto owner = current_owner();
         if (!owner) return false;
         const Milliseconds due = owner->engine_.now() + delay.value_or(owner->options_.retry_delay);
@@ -240,7 +242,7 @@ void Subscription::on_started() {
 
 void Subscription::on_delivery(const std::shared_ptr<Feed>& feed, Incoming incoming) {
     ++feed->unsettled;
-    auto delivery = std::make_unique<Received>(Received{std::move(incoming), feed});
+    auto delivery = std::make_shared<Received>(Received{std::move(incoming), feed});
     if (feed != feed_) {
         if (cursor_) delivery->offset = offset_of(*delivery->message);
         return feed->settle(*delivery, Verdict::requeue);
@@ -281,7 +283,7 @@ void Subscription::pass_on() {
 void Subscription::retry_until(Milliseconds time) {
     Deliveries repeated;
     while (!retries_.empty() && retries_.begin()->first <= time) {
-        std::unique_ptr<Received> delivery = std::move(retries_.extract(retries_.begin()).mapped());
+        std::shared_ptr<Received> delivery = std::move(retries_.extract(retries_.begin()).mapped());
         delivery->redelivered = true;
         ++delivery->repeats;
         // A stream cannot take a message back, so the client repeats it.
@@ -372,8 +374,8 @@ void Subscription::cancel_before_verdict() {
             const auto self = weak.lock();
             if (!self) return;
             const std::shared_ptr<Feed> feed = self->feed_;
-            if (verdict == Verdict::ack || verdict == Verdict::discard || !feed || self->cancelled_)
-                return self->cancel(ignore);
+            const bool returns_at_once = verdict == Verdict::requeue || verdict == Verdict::retry;
+            if (!returns_at_once || !feed || self->cancelled_) return self->cancel(ignore);
             // The channel's close requeues the message before a standby consumer gets the next one.
             --feed->unsettled;
             self->fail({"the consumer is cancelled", ErrorCode::closed});
@@ -392,7 +394,7 @@ void Subscription::fail(const Error& error) {
     if (std::exchange(has_ended_, true)) return;
     const auto self = shared_from_this();
     release();
-    inbox_.reset();
+    std::exchange(inbox_, nullptr)->on_ended(error);
     if (is_counted_) engine_.topology().remove_consumer(method_.queue, engine_.now());
     engine_.remove(*this);
     if (started_) std::exchange(started_, nullptr)(error);

@@ -8,7 +8,7 @@
 
 namespace lvt::api {
 
-using Deliveries = std::deque<std::unique_ptr<Received>>;
+using Deliveries = std::deque<std::shared_ptr<Received>>;
 
 /// Holds the deliveries that wait for a handler.
 class Inbox {
@@ -19,6 +19,8 @@ public:
     virtual Deliveries take_back() = 0;
     /// Returns true while the handler runs.
     virtual bool is_busy() = 0;
+    /// The subscription has ended for good.
+    virtual void on_ended(const Error& /*reason*/) {}
 };
 
 class Subscription final : public Job {
@@ -29,6 +31,10 @@ public:
         Engine& engine, amqp::BasicConsume method, leveret::ConsumeOptions options,
         std::shared_ptr<Inbox> inbox, Done started);
 
+    /// Fails the first attempt, unless it has its result.
+    void abort_start(const Error& error) {
+        if (started_) fail(error);
+    }
     /// Calls `done` when the broker has ended the consumer, or cannot be asked.
     void cancel(Done done);
     /// Cancels the consumer just before its next verdict, which would fetch a job. Until then, it
@@ -97,7 +103,7 @@ private:
     /// These deliveries wait for the end of their batch, or for find_type().
     Deliveries arrived_;
     /// The key is the time of the retry.
-    std::multimap<Milliseconds, std::unique_ptr<Received>> retries_;
+    std::multimap<Milliseconds, std::shared_ptr<Received>> retries_;
     Milliseconds check_at_{0};
     bool is_checking_ = false;
     std::size_t failures_ = 0;

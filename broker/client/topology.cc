@@ -90,6 +90,14 @@ void Topology::remove_consumer(const Bytes& queue, Milliseconds now) {
     if (is_auto_delete(queue)) forget_queue(queue);
 }
 
+Milliseconds Topology::backoff_of(const Bytes& queue) const {
+    const amqp::QueueDeclare* const declare = find_queue(queue);
+    const auto type = declare ? declare->arguments.find("x-delayed-retry-type") : std::nullopt;
+    if (!type || (type->string() != "all" && type->string() != "failed")) return Milliseconds(0);
+    const auto min = declare->arguments.find("x-delayed-retry-min");
+    return Milliseconds(min ? min->integer().value_or(0) : 0);
+}
+
 bool Topology::is_auto_delete(const Bytes& queue) const {
     const amqp::QueueDeclare* const declare = find_queue(queue);
     return declare && declare->auto_delete;

@@ -39,6 +39,10 @@ public:
     /// Counts a consumer. An auto-delete queue is forgotten with its last one.
     void add_consumer(const Bytes& queue) { ++consumers_[queue]; }
     void remove_consumer(const Bytes& queue, Milliseconds now);
+    /// Returns null unless the client has declared the queue.
+    const amqp::QueueDeclare* find_queue(const Bytes& name) const;
+    /// Returns the least delay after a failure with which the client has declared the queue, or 0.
+    Milliseconds backoff_of(const Bytes& queue) const;
     /// These two return false for a queue that the client has not declared.
     bool is_auto_delete(const Bytes& queue) const;
     bool is_transient(const Bytes& queue) const;
@@ -57,7 +61,6 @@ public:
     void forget_checked_exchanges() { checked_exchanges_.clear(); }
 
 private:
-    const amqp::QueueDeclare* find_queue(const Bytes& name) const;
     /// These two return what they have forgotten.
     Entries forget_exchange(const Bytes& name);
     /// Also forgets each auto-delete exchange that loses its last binding.

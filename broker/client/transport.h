@@ -23,6 +23,8 @@ enum class Verdict : std::uint8_t {
     requeue,
     /// The message is requeued, and its queue counts a failed delivery.
     retry,
+    /// This is a retry for which the broker holds the message back.
+    postpone,
 };
 
 /// No event occurs within a call of the transport, or after its destructor. Every event may destroy
@@ -63,6 +65,8 @@ public:
     /// Returns the reason of a resource alarm that blocks this connection, or an empty string.
     virtual ByteView blocked_reason() const = 0;
     virtual bool is_rabbitmq() const { return false; }
+    /// Returns true if the broker takes Verdict::postpone.
+    virtual bool holds_delays() const { return true; }
     /// Fails if the broker is known to close the channel or the connection for this message.
     virtual Result<void> check(const Outgoing& message) const = 0;
 
@@ -70,7 +74,9 @@ public:
     virtual void call(std::uint16_t channel, amqp::Method method) = 0;
     /// Requires that check() has accepted the message.
     virtual void publish(std::uint16_t channel, const Outgoing& message) = 0;
-    virtual void settle(std::uint16_t channel, std::uint64_t tag, Verdict verdict) = 0;
+    /// `delay` belongs to Verdict::postpone.
+    virtual void settle(
+        std::uint16_t channel, std::uint64_t tag, Verdict verdict, Milliseconds delay) = 0;
     /// The program will not get the deliveries from this tag on, nor later ones. Without a tag, it
     /// has got all that have arrived. Returns true if the broker then treats them as never sent, at
     /// the next cancel or close. AMQP cannot say that, so over the network they stay unsettled.

@@ -1,11 +1,15 @@
 #include "broker/client/values.h"
 
 #include "broker/core/message/expiration.h"
+#include "broker/core/topology/queue_arguments.h"
 #include "protocol/amqp/properties.h"
+#include "protocol/base/edit_distance.h"
+#include "protocol/base/random.h"
 #include "protocol/base/utf8.h"
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <array>
 #include <bit>
 
@@ -32,7 +36,7 @@ using Public = leveret::Properties;
 using Wire = amqp::Properties;
 namespace flag = amqp::property;
 
-constexpr std::array<TextProperty, 9> kTextProperties{{
+constexpr std::array<TextProperty, 8> kTextProperties{{
     {flag::kContentType, "content_type", &Public::content_type, &Wire::content_type},
     {flag::kContentEncoding,
      "content_encoding",
@@ -40,7 +44,6 @@ constexpr std::array<TextProperty, 9> kTextProperties{{
      &Wire::content_encoding},
     {flag::kCorrelationId, "correlation_id", &Public::correlation_id, &Wire::correlation_id},
     {flag::kReplyTo, "reply_to", &Public::reply_to, &Wire::reply_to},
-    {flag::kExpiration, "expiration", &Public::expiration, &Wire::expiration},
     {flag::kMessageId, "message_id", &Public::message_id, &Wire::message_id},
     {flag::kType, "type", &Public::type, &Wire::type},
     {flag::kUserId, "user_id", &Public::user_id, &Wire::user_id},
@@ -149,9 +152,12 @@ Result<Bytes> encode_properties(const leveret::Properties& properties) {
         if (!text) return too_long(property.name);
         if (!text->empty()) builder.set_text(property.flag, *text);
     }
-    if (!properties.expiration.empty() &&
-        std::holds_alternative<Bytes>(broker::parse_expiration(properties.expiration)))
-        return invalid("the expiration must be a number of milliseconds, up to ten years");
+    if (!properties.expiration.empty()) {
+        const auto text = ShortView::of(properties.expiration);
+        if (!text || std::holds_alternative<Bytes>(broker::parse_expiration(properties.expiration)))
+            return invalid("the expiration must be a number of milliseconds, up to ten years");
+        builder.set_text(flag::kExpiration, *text);
+    }
     if (properties.priority) builder.set_priority(*properties.priority);
     if (properties.timestamp) builder.set_timestamp(properties.timestamp->seconds);
     if (properties.headers.empty()) return builder.build();
@@ -203,11 +209,24 @@ leveret::Properties decode_properties(ByteView properties) {
     leveret::Properties out;
     for (const TextProperty& property : kTextProperties)
         out.*property.field = (wire.*property.read)().value_or("");
+    out.expiration = Bytes(wire.expiration().value_or(""));
     out.headers = decode_table(wire.headers().value_or(""), 0);
     out.persistent = wire.delivery_mode() == amqp::kPersistent;
     out.priority = wire.priority();
     if (const auto seconds = wire.timestamp()) out.timestamp = leveret::Timestamp{*seconds};
     return out;
+}
+
+leveret::Message decode(const broker::Message& message) {
+    return {
+        ByteView(message.exchange()),
+        ByteView(message.routing_key()),
+        message.body(),
+        decode_properties(message.properties())};
+}
+
+std::string generated_name(std::string_view kind) {
+    return fmt::format("leveret.{}-{}", kind, SystemRandom().name());
 }
 
 Error error_of_reply(std::uint16_t code, std::string text) {
@@ -228,6 +247,70 @@ Error error_of_reply(std::uint16_t code, std::string text) {
         default:
             return {std::move(text), ErrorCode::disconnected};
     }
+}
+
+namespace {
+
+/// A name that is further from every known one may belong to a plugin, or to the program itself.
+constexpr std::size_t kMisspeltEditsMax = 2;
+
+Result<void> check_spelling(std::string_view name) {
+    const auto distance = [name](const broker::QueueArgument& known) {
+        return known.name.starts_with("x-") ? edits_between(name, known.name) : SIZE_MAX;
+    };
+    const auto nearest = std::ranges::min_element(broker::queue_arguments(), {}, distance);
+    if (nearest->name == name || distance(*nearest) > kMisspeltEditsMax) return {};
+    return invalid(fmt::format("unknown argument '{}'; did you mean '{}'?", name, nearest->name));
+}
+
+Result<void> check_typed(std::string_view queue, const leveret::QueueOptions& options) {
+    if (options.max_attempts == 0u) return invalid("max_attempts must be at least 1");
+    if (options.max_attempts && options.dead_letter_queue.empty() &&
+        !options.arguments.contains("x-dead-letter-exchange"))
+        return invalid("max_attempts needs dead_letter_queue, or failed messages would be lost");
+    if (options.dead_letter_queue == queue)
+        return invalid("a queue cannot be its own dead_letter_queue");
+    const auto [min, max] = options.backoff;
+    if (min.count() < 0 || (max.count() != 0 && (min.count() == 0 || max < min)))
+        return invalid("the back-off needs a positive minimum, and a maximum that is not below it");
+    return {};
+}
+
+}  // namespace
+
+Result<leveret::Table> arguments_of(std::string_view queue, const leveret::QueueOptions& options) {
+    if (const Result<void> valid = check_typed(queue, options); !valid) return valid.error();
+    leveret::Table typed;
+    // The program's own arguments may replace these.
+    leveret::Table defaults;
+    if (!options.type.empty()) typed["x-queue-type"] = options.type;
+    if (options.max_attempts) typed["x-delivery-limit"] = *options.max_attempts - 1;
+    if (options.message_ttl) typed["x-message-ttl"] = *options.message_ttl;
+    if (options.max_length) {
+        typed["x-max-length"] = std::min<std::uint64_t>(*options.max_length, INT64_MAX);
+        defaults["x-overflow"] = "reject-publish";
+    }
+    if (options.backoff.min.count() != 0) {
+        typed["x-delayed-retry-min"] = options.backoff.min;
+        if (options.backoff.max.count() != 0) typed["x-delayed-retry-max"] = options.backoff.max;
+        typed["x-delayed-retry-type"] = "all";
+        defaults["x-delayed-retry-backoff"] = "exponential";
+    }
+    if (!options.dead_letter_queue.empty()) {
+        typed["x-dead-letter-exchange"] = "";
+        typed["x-dead-letter-routing-key"] = options.dead_letter_queue;
+        // RabbitMQ keeps a dead letter until it has arrived only with both of these.
+        if (options.type == "quorum")
+            defaults.insert(
+                {{"x-dead-letter-strategy", "at-least-once"}, {"x-overflow", "reject-publish"}});
+    }
+    for (const auto& [name, value] : options.arguments) {
+        if (const Result<void> known = check_spelling(name); !known) return known.error();
+        if (typed.try_emplace(name, value).first->second != value)
+            return invalid(fmt::format("the argument '{}' contradicts an option", name));
+    }
+    typed.merge(defaults);
+    return typed;
 }
 
 }  // namespace lvt::api

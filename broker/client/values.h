@@ -1,7 +1,8 @@
-// Converts between the values of leveret/message.h and their wire form, and checks them.
+// Converts between the values of the public headers and their wire form, and checks them.
 #pragma once
 
 #include "broker/amqp_client/endpoint.h"
+#include "broker/core/message/message.h"
 #include "leveret/client.h"
 
 namespace lvt::api {
@@ -25,7 +26,15 @@ Result<Outgoing> encode(leveret::Message&& message);
 Result<amqp::Table> encode(const leveret::Table& table);
 Result<void> check_names(amqp::Method& method);
 
+/// Returns the arguments of queue.declare. Fails if an option has no meaning, contradicts another,
+/// or is misspelt.
+Result<leveret::Table> arguments_of(std::string_view queue, const leveret::QueueOptions& options);
+
 [[nodiscard]] leveret::Properties decode_properties(ByteView properties);
+[[nodiscard]] leveret::Message decode(const broker::Message& message);
+
+/// Returns a name such as "leveret.gen-" and random characters, which no other client has.
+[[nodiscard]] std::string generated_name(std::string_view kind);
 
 /// Converts the reply code and text of channel.close or connection.close. The code of a broken
 /// socket is 0.
@@ -33,6 +42,10 @@ Result<void> check_names(amqp::Method& method);
 
 [[nodiscard]] inline Error invalid(std::string text) {
     return {std::move(text), ErrorCode::invalid};
+}
+
+[[nodiscard]] inline Error cancelled_error() {
+    return {"the call was cancelled", ErrorCode::cancelled};
 }
 
 }  // namespace lvt::api

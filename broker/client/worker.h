@@ -1,7 +1,7 @@
 // Worker: a thread that runs tasks in order. It stands in for the executor of a host that has none.
 #pragma once
 
-#include "broker/client/host_signals.h"
+#include "broker/client/host_process.h"
 
 #include <atomic>
 #include <chrono>

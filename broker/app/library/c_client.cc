@@ -38,6 +38,21 @@ struct leveret_delivery {
 namespace lvt::c_client {
 namespace {
 
+/// This is what the answer of leveret_request() points to.
+class Answer : public leveret_message {
+public:
+    explicit Answer(leveret::Message message)
+        : leveret_message(),
+          body_(std::move(message.body)),
+          view_(message.exchange, message.routing_key, body_, std::move(message.properties)) {
+        static_cast<leveret_message&>(*this) = view_.get();
+    }
+
+private:
+    std::string body_;
+    MessageView view_;
+};
+
 /// Returns the place for a new handle, which is NULL unless the call succeeds.
 template <class Handle>
 Handle*& cleared(Handle** out) {
@@ -88,6 +103,24 @@ leveret::Result<leveret::Client> connect_to(
         return plain->connect(options);
     // The test kit injects its faults into sockets, and keeps its URL through a restart.
     return leveret::Client::connect(broker.url, options);
+}
+
+leveret::QueueOptions queue_options(const leveret_queue_options* given) {
+    using std::chrono::milliseconds;
+    if (given == nullptr) return {};
+    check_flags(given->flags, LEVERET_EXCLUSIVE);
+    leveret::QueueOptions options{
+        .type = or_empty(given->type),
+        .durable = (given->flags & LEVERET_TRANSIENT) == 0,
+        .exclusive = (given->flags & LEVERET_EXCLUSIVE) != 0,
+        .auto_delete = (given->flags & LEVERET_AUTO_DELETE) != 0,
+        .arguments = table_from_c(given->arguments),
+        .backoff = {milliseconds(given->backoff_min_ms), milliseconds(given->backoff_max_ms)},
+        .dead_letter_queue = or_empty(given->dead_letter_queue)};
+    if (given->max_attempts != 0) options.max_attempts = given->max_attempts;
+    if (given->message_ttl_ms != 0) options.message_ttl = milliseconds(given->message_ttl_ms);
+    if (given->max_length != 0) options.max_length = given->max_length;
+    return options;
 }
 
 leveret::ConsumeOptions consume_options(const leveret_consume_options* given) {
@@ -206,14 +239,16 @@ leveret_status leveret_close(leveret_client* client) {
 leveret_status leveret_declare_queue(
     leveret_client* client, const char* name, unsigned flags, const leveret_field* arguments,
     leveret_queue* info) {
+    const leveret_queue_options options{.flags = flags, .arguments = arguments};
+    return leveret_declare_queue_with(client, name, &options, info);
+}
+
+leveret_status leveret_declare_queue_with(
+    leveret_client* client, const char* name, const leveret_queue_options* options,
+    leveret_queue* info) {
     return c::attempt([&] {
-        c::check_flags(flags, LEVERET_EXCLUSIVE);
-        const leveret::QueueOptions options{
-            .durable = (flags & LEVERET_TRANSIENT) == 0,
-            .exclusive = (flags & LEVERET_EXCLUSIVE) != 0,
-            .auto_delete = (flags & LEVERET_AUTO_DELETE) != 0,
-            .arguments = c::table_from_c(arguments)};
-        return c::store_info(c::client_of(client).declare_queue(c::or_empty(name), options), info);
+        return c::store_info(
+            c::client_of(client).declare_queue(c::or_empty(name), c::queue_options(options)), info);
     });
 }
 
@@ -282,6 +317,29 @@ leveret_status leveret_publish_async(
 
 leveret_status leveret_flush(leveret_client* client) {
     return c::attempt([&] { return c::client_of(client).flush(); });
+}
+
+leveret_status leveret_request(
+    leveret_client* client, const leveret_message* message, uint32_t timeout_ms,
+    const leveret_message** answer) {
+    return c::attempt([&] {
+        const leveret_message*& out = c::cleared(answer);
+        return c::client_of(client)
+            .request(c::required_message(message), std::chrono::milliseconds(timeout_ms))
+            .transform([&out](leveret::Message got) { out = new c::Answer(std::move(got)); });
+    });
+}
+
+void leveret_free_answer(const leveret_message* answer) {
+    delete static_cast<const c::Answer*>(answer);
+}
+
+leveret_status leveret_reply(leveret_delivery* request, const leveret_message* answer) {
+    return c::attempt([&] {
+        return c::required(request, "the request")
+            .delivery.reply(c::required_message(answer))
+            .transform([request] { delete request; });
+    });
 }
 
 leveret_status leveret_consume(

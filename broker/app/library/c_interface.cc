@@ -32,9 +32,10 @@ SettingTexts parse_settings(const char* settings) {
 }
 
 /// Removes the key from `settings`, and returns its value, or false if it is absent.
-bool take_flag(SettingTexts& settings, const std::string& key) {
+bool take_flag(SettingTexts& settings, const std::string& key, bool fallback = false) {
     const auto found = settings.extract(key);
-    if (found.empty() || found.mapped() == "false") return false;
+    if (found.empty()) return fallback;
+    if (found.mapped() == "false") return false;
     if (found.mapped() != "true") throw std::runtime_error(key + ": expected true or false");
     return true;
 }
@@ -42,7 +43,7 @@ bool take_flag(SettingTexts& settings, const std::string& key) {
 leveret_broker* start_broker(const char* settings) {
     leveret::BrokerOptions options;
     options.settings = parse_settings(settings);
-    options.control_socket = take_flag(options.settings, "control_socket");
+    options.control_socket = take_flag(options.settings, "control_socket", options.control_socket);
     return new leveret_broker(leveret::Broker::start(std::move(options)).value());
 }
 

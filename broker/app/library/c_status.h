@@ -40,6 +40,7 @@ inline leveret_status status_of(leveret::ErrorCode code) {
             return LEVERET_DISCONNECTED;
         case closed:
             return LEVERET_CLOSED;
+        case cancelled:
         case other:
             break;
     }

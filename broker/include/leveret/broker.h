@@ -7,141 +7,25 @@
 // and never ends it. Any number of brokers may live in one process; they share nothing.
 #pragma once
 
-#if __cplusplus < 202002L
-#error "Leveret's C++ headers need C++20. Compile with -std=c++20, or use pkg-config's leveret++."
-#endif
-
 #include "leveret/message.h"
+#include "leveret/result.h"
 
 #include <cstdint>
-#include <cstdio>
-#include <exception>
 #include <filesystem>
 #include <functional>
 #include <map>
 #include <memory>
 #include <optional>
-#include <stdexcept>
 #include <string>
 #include <string_view>
 #include <utility>
-#include <variant>
 #include <vector>
 
 namespace leveret {
 
-// leveret/client.h defines these three.
+// leveret/client.h defines these two.
 class Client;
-class Consumer;
 struct ClientOptions;
-
-enum class ErrorCode : std::uint8_t {
-    other,
-    /// An argument is wrong, or conflicts with what the broker has.
-    invalid,
-    not_found,
-    /// The login or a permission was refused, or the queue is exclusive to another client.
-    access_refused,
-    /// No queue got a mandatory message.
-    unroutable,
-    /// The broker did not accept the message, for example because a queue is full.
-    nacked,
-    timeout,
-    /// The connection could not be made, or was lost.
-    disconnected,
-    /// The client is closed, or its embedded broker has stopped.
-    closed,
-};
-
-struct Error {
-    /// One line for whoever runs the program.
-    std::string message;
-    ErrorCode code = ErrorCode::other;
-};
-
-/// Result::value() throws it.
-class Exception : public std::runtime_error {
-public:
-    explicit Exception(const Error& error) : std::runtime_error(error.message), code_(error.code) {}
-    ErrorCode code() const { return code_; }
-
-private:
-    ErrorCode code_;
-};
-
-namespace detail {
-#ifdef __cpp_exceptions
-[[noreturn]] inline void throw_error(const Error& error) { throw Exception(error); }
-#else
-[[noreturn]] inline void throw_error(const Error& error) {
-    std::fprintf(stderr, "leveret: %s\n", error.message.c_str());
-    std::terminate();
-}
-#endif
-}  // namespace detail
-
-/// A value or an error.
-template <class T>
-class [[nodiscard]] Result {
-public:
-    Result(T value) : content_(std::in_place_index<0>, std::move(value)) {}
-    Result(Error error) : content_(std::in_place_index<1>, std::move(error)) {}
-
-    bool has_value() const { return content_.index() == 0; }
-    explicit operator bool() const { return has_value(); }
-
-    /// Throws Exception if there is an error. With -fno-exceptions, it ends the program instead.
-    T& value() & {
-        require_value();
-        return std::get<0>(content_);
-    }
-    const T& value() const& {
-        require_value();
-        return std::get<0>(content_);
-    }
-    T&& value() && {
-        require_value();
-        return std::get<0>(std::move(content_));
-    }
-    /// A consumer that is not kept is cancelled at once.
-    [[nodiscard]] T&& value() && requires std::same_as<T, Consumer> {
-        require_value();
-        return std::get<0>(std::move(content_));
-    }
-    T& operator*() & { return value(); }
-    T&& operator*() && { return std::move(*this).value(); }
-    T* operator->() { return &value(); }
-
-    /// Requires !has_value(); throws std::bad_variant_access else.
-    const Error& error() const { return std::get<1>(content_); }
-
-private:
-    void require_value() const {
-        if (!has_value()) detail::throw_error(std::get<1>(content_));
-    }
-
-    std::variant<T, Error> content_;
-};
-
-/// A success or an error.
-template <>
-class [[nodiscard]] Result<void> {
-public:
-    Result() = default;
-    Result(Error error) : error_(std::move(error)) {}
-
-    bool has_value() const { return !error_; }
-    explicit operator bool() const { return has_value(); }
-    /// Throws Exception if there is an error.
-    void value() const {
-        if (error_) detail::throw_error(*error_);
-    }
-    /// Throws std::bad_optional_access after a success.
-    const Error& error() const { return error_.value(); }
-
-private:
-    std::optional<Error> error_;
-};
 
 enum class LogLevel { debug, info, warning, error, critical };
 
@@ -164,8 +48,9 @@ struct BrokerOptions {
     /// Publishers wait while the broker's own messages, definitions and caches take more memory than
     /// this. The host's memory does not count. 0 stands for 40 % of the machine or container.
     std::uint64_t memory_limit_bytes = 0;
-    /// `leveret ctl --data-dir` reaches the broker while it runs. This needs `data_dir`.
-    bool control_socket = false;
+    /// `leveret inspect` and `leveret ctl` reach the running broker through a socket in `data_dir`,
+    /// which only the program's own user and root may use.
+    bool control_socket = true;
 };
 
 struct QueueStatus {

@@ -13,27 +13,33 @@
 // of the broker or of the connection, so they may call the client and wait. Each consumer has a
 // thread for its handler, and all callbacks share one more, unless ClientOptions::executor is set.
 //
-// Lifetimes: brokers, clients, consumers, transactions and deliveries may be destroyed in any
+// Waiting: each call that waits has a twin whose name begins with async_. It returns a Call, which
+// can be cancelled, and gives its result to a callback, to a waiting thread, or to a coroutine.
+//
+// Lifetimes: brokers, clients, calls, consumers, transactions and deliveries may be destroyed in any
 // order. An object that has been moved from may only be assigned to or destroyed.
 #pragma once
 
 #include "leveret/broker.h"
+#include "leveret/call.h"
 #include "leveret/message.h"
 
 #include <chrono>
+#include <concepts>
 #include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
 #include <optional>
+#include <stop_token>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 namespace lvt::api {
 class ClientState;
 class ConsumerState;
-struct Access;
 struct Received;
 }  // namespace lvt::api
 
@@ -75,6 +81,14 @@ struct ClientOptions {
     bool unroutable_fails_commit = false;
 };
 
+/// The delay after a message's first failure is between `min` and twice that. It doubles with each
+/// further failure, up to `max` unless that is 0.
+struct Backoff {
+    std::chrono::milliseconds min{0};
+    std::chrono::milliseconds max{0};
+};
+
+/// A queue keeps the options with which it was created. A policy can change them later.
 struct QueueOptions {
     /// This is "classic", "quorum" or "stream". If it is empty, the broker chooses.
     std::string type = {};
@@ -84,7 +98,19 @@ struct QueueOptions {
     bool exclusive = false;
     /// The queue is deleted when its last consumer ends.
     bool auto_delete = false;
+    /// These are for what the other options do not cover. A misspelt name is refused.
     Table arguments = {};
+    /// A message that has failed so often goes to `dead_letter_queue`, which must be set.
+    std::optional<std::uint32_t> max_attempts = {};
+    /// The broker holds a message that has failed for this time, and delivers others meanwhile.
+    Backoff backoff = {};
+    /// This queue gets the messages that are rejected, have expired or have no attempt left. The
+    /// client creates it unless it exists.
+    std::string dead_letter_queue = {};
+    /// A message expires when it has been in the queue for this time.
+    std::optional<std::chrono::milliseconds> message_ttl = {};
+    /// While so many messages are ready, a publish fails with ErrorCode::nacked.
+    std::optional<std::uint64_t> max_length = {};
 };
 
 struct QueueInfo {
@@ -113,25 +139,36 @@ struct Binding {
     Table arguments = {};
 };
 
+/// This is "first", "last", "next", a number, a point in time, or an age such as `1h`.
+class StreamOffset : public Value {
+public:
+    using Value::Value;
+    StreamOffset(Value value) : Value(std::move(value)) {}
+    template <class Count, class Unit>
+    StreamOffset(std::chrono::duration<Count, Unit> age)
+        : Value(std::to_string(std::chrono::ceil<std::chrono::seconds>(age).count()) + 's') {}
+};
+
 struct ConsumeOptions {
     /// The consumer holds at most this many unacknowledged deliveries. It must not be 0.
     std::uint16_t prefetch = 100;
-    /// A stream is read from "first", "last", "next", an offset, a Timestamp, or an age such as
-    /// "1h". Without it, a stream that this client has declared is refused, and any other is read
-    /// from "next". After a reconnect, the consumer continues at its first
+    /// A stream is read from here. Without it, a stream that this client has declared is refused,
+    /// and any other is read from "next". After a reconnect, the consumer continues at its first
     /// unacknowledged message.
-    std::optional<Value> offset = {};
+    std::optional<StreamOffset> offset = {};
     /// The queue may have no other consumer.
     bool exclusive = false;
     /// The deliveries may be passed to Transaction::ack(). Each plain ack then costs a commit.
     bool transactional = false;
-    /// A delivery that is destroyed unsettled, as by an exception, is requeued after this time.
+    /// A delivery that is destroyed unsettled, as by an exception, is requeued after this time. If
+    /// the client has declared the queue with a Backoff, that applies instead.
     std::chrono::milliseconds retry_delay{1000};
     Table arguments = {};
 };
 
 /// A received message. If it is destroyed before ack() or reject(), the message is requeued. It may
-/// be moved to another thread, and its views are valid until it is destroyed.
+/// be moved to another thread, and its views are valid until it is destroyed. A delivery that has
+/// been moved from can still be read, so one expression may use its body and move it.
 class Delivery {
 public:
     Delivery(Delivery&&) noexcept;
@@ -157,22 +194,34 @@ public:
     bool ack();
     /// Discards the message, or dead-letters it if its queue says so.
     bool reject();
-    /// Puts the message back at once. A stream does not deliver it again.
+    /// Puts the message back, where it waits for its queue's Backoff. A stream does not deliver it
+    /// again.
     bool requeue();
-    /// Puts the message back after the delay, or when its consumer ends. It counts against the
-    /// prefetch count meanwhile.
+    /// Puts the message back, where it waits for at least the delay, even through a restart. For a
+    /// stream or for RabbitMQ, the client holds it instead, at most until its consumer ends.
     bool requeue(std::chrono::milliseconds delay);
+
+    /// Sends the answer to a request, and acknowledges the request when the broker has confirmed
+    /// that. It sets the answer's exchange, routing key and correlation ID. It succeeds even if the
+    /// requester has gone.
+    Result<void> reply(Message answer);
+    /// The call takes the delivery over, and drops it after a failure.
+    Call<void> async_reply(Message answer);
 
 private:
     friend struct lvt::api::Access;
-    explicit Delivery(std::unique_ptr<lvt::api::Received> received);
+    Delivery(
+        std::shared_ptr<lvt::api::Received> received,
+        std::shared_ptr<lvt::api::ClientState> client);
 
-    std::unique_ptr<lvt::api::Received> received_;
+    std::shared_ptr<lvt::api::Received> received_;
+    /// It is null in an object that has been moved from.
+    std::shared_ptr<lvt::api::ClientState> client_;
 };
 
 /// A subscription, which lasts until it is cancelled or destroyed. If the broker interrupts it, as
 /// by deleting the queue, ClientOptions::on_error is told and the client keeps trying to resume it.
-class Consumer {
+class [[nodiscard]] Consumer {
 public:
     Consumer(Consumer&&) noexcept;
     Consumer& operator=(Consumer&&) noexcept;
@@ -182,10 +231,14 @@ public:
     /// called again. Waits for a running handler, unless a handler or callback of this client calls
     /// it. Deliveries that the program still holds can be settled afterwards.
     void cancel();
+    Call<void> async_cancel();
 
 private:
     friend struct lvt::api::Access;
+    friend class AsyncConsumer;
     explicit Consumer(std::shared_ptr<lvt::api::ConsumerState> state);
+    /// Takes the next delivery of a consumer that has no handler.
+    Call<Delivery> async_receive();
 
     std::shared_ptr<lvt::api::ConsumerState> state_;
 };
@@ -210,6 +263,8 @@ public:
     /// publishes may be committed after `nacked`, and ARE committed after `unroutable`.
     /// After `timeout` or `disconnected` the outcome is unknown. A commit is never resent.
     Result<void> commit();
+    /// The call takes the transaction's contents at once, so the next one can begin.
+    Call<void> async_commit();
     /// Forgets the publishes, and drops the deliveries, which requeues them.
     void rollback();
 
@@ -231,6 +286,7 @@ enum class WhenFull : std::uint8_t {
 
 class Client {
 public:
+    /// These are for callables that a program wants to store and copy. The calls below take any.
     using Handler = std::function<void(Delivery)>;
     using PublishCallback = std::function<void(Result<void>)>;
     using GetCallback = std::function<void(Result<std::optional<Delivery>>)>;
@@ -265,27 +321,45 @@ public:
     Result<void> publish(Message message);
     /// Returns without waiting for the confirm. `done` gets the result exactly once; after close(),
     /// it does so within this call. Messages to one exchange keep their order.
-    void publish(Message message, PublishCallback done, WhenFull when_full = WhenFull::wait);
+    void publish(Message message, Callback<Result<void>> done, WhenFull when_full = WhenFull::wait);
     /// Waits until all earlier publishes have their result, and their callbacks have run. It cannot
     /// wait for the callbacks of an executor, within a callback, or for one that takes more than a
     /// second. It then fails with the first error that a callback has yet to get.
     Result<void> flush();
 
+    /// Publishes the message, and returns the answer of Delivery::reply(). It sets the message's
+    /// `reply_to` and `correlation_id`, and makes it expire at the timeout unless it has an
+    /// expiration. After ErrorCode::timeout, the request may have been served nevertheless.
+    Result<Message> request(Message message, std::chrono::milliseconds timeout);
+    Result<Message> request(
+        Message message, std::chrono::milliseconds timeout,
+        std::same_as<std::stop_token> auto stop) {
+        return async_request(std::move(message), timeout).wait(std::move(stop));
+    }
+
     /// Calls the handler for one delivery at a time, in the queue's order. The handler may throw.
     Result<Consumer> consume(
-        std::string_view queue, const ConsumeOptions& options, Handler handler);
+        std::string_view queue, const ConsumeOptions& options, Callback<Delivery> handler);
     /// Returns the next message, or nothing if the queue stays empty for `wait`. It polls, at least
     /// every 20 ms, so consume() is faster. It fails for a stream.
     Result<std::optional<Delivery>> get(
         std::string_view queue, std::chrono::milliseconds wait = {});
-    /// Works like get(), but returns at once. `done` is called like that of publish().
-    void get(std::string_view queue, std::chrono::milliseconds wait, GetCallback done);
+    Result<std::optional<Delivery>> get(
+        std::string_view queue, std::chrono::milliseconds wait,
+        std::same_as<std::stop_token> auto stop) {
+        return async_get(queue, wait).wait(std::move(stop));
+    }
+    /// This is short for `async_get(queue, wait).then(done)`.
+    void get(
+        std::string_view queue, std::chrono::milliseconds wait,
+        Callback<Result<std::optional<Delivery>>> done);
 
     Transaction transaction();
 
     /// Stops the consumers and waits for running handlers, unless a handler or callback calls it.
-    /// Then it waits for unconfirmed publishes and closes the connection, each for at most the
-    /// timeout. Unsettled deliveries are requeued, and later calls fail with ErrorCode::closed.
+    /// Until they return, all their calls work, including request(). Then it waits for unconfirmed
+    /// publishes and their callbacks, and closes the connection, each for at most the timeout.
+    /// Unsettled deliveries are requeued, and later calls fail with ErrorCode::closed.
     ///
     /// Success means that the broker has confirmed the close, and so has received the acks of the
     /// current connection. It says nothing about publishes, which have their own results. Callbacks
@@ -296,15 +370,33 @@ public:
     /// destructors of the client and the consumer wait for that handler.
     Result<void> close(std::chrono::milliseconds limit);
 
+    // These are the asynchronous forms. That of connect() is ClientOptions::connect_in_background.
+
+    Call<QueueInfo> async_declare_queue(std::string_view name, const QueueOptions& options = {});
+    Call<QueueInfo> async_queue_info(std::string_view name);
+    Call<std::uint32_t> async_purge_queue(std::string_view name);
+    Call<std::uint32_t> async_delete_queue(std::string_view name);
+    Call<void> async_declare_exchange(std::string_view name, const ExchangeOptions& options = {});
+    Call<void> async_delete_exchange(std::string_view name);
+    Call<void> async_bind(const Binding& binding);
+    Call<void> async_unbind(const Binding& binding);
+    /// It works like WhenFull::exceed.
+    Call<void> async_publish(Message message);
+    Call<void> async_flush();
+    Call<Message> async_request(Message message, std::chrono::milliseconds timeout);
+    Call<Consumer> async_consume(
+        std::string_view queue, const ConsumeOptions& options, Callback<Delivery> handler);
+    Call<std::optional<Delivery>> async_get(
+        std::string_view queue, std::chrono::milliseconds wait = {});
+    /// Its callback runs on a thread of the client, since the executor is no longer used by then.
+    Call<void> async_close(std::optional<std::chrono::milliseconds> limit = {});
+
 private:
     friend struct lvt::api::Access;
     friend class AsyncConsumer;
     explicit Client(std::shared_ptr<lvt::api::ClientState> state);
-    /// Works like consume(). If `ask` is not null, it gets a function, and the handler gets one
-    /// delivery for each call of that.
-    Result<Consumer> subscribe(
-        std::string_view queue, const ConsumeOptions& options, Handler handler,
-        std::function<void()>* ask);
+    /// Starts a consumer without a handler.
+    Call<Consumer> async_subscribe(std::string_view queue, const ConsumeOptions& options);
 
     std::shared_ptr<lvt::api::ClientState> state_;
 };

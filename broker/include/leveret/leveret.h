@@ -25,8 +25,8 @@ typedef struct leveret_broker leveret_broker;
 /* Starts a broker, and returns when clients can connect. `settings` is NULL, or text in the syntax
  * of leveret.conf, for example "listeners.tcp.default = 127.0.0.1:5672\ndata_dir = /srv/queues\n".
  * Without data_dir the broker keeps everything in memory and writes no file. It reads no
- * environment variables or configuration files. With "control_socket = true", `leveret ctl
- * --data-dir` reaches the broker.
+ * environment variables or configuration files. `leveret inspect` and `leveret ctl` reach a broker
+ * that has a data_dir, unless you set "control_socket = false".
  *
  * Returns NULL if the broker cannot start. `error`, which has `error_size` bytes and may be NULL,
  * then holds one line with the reason. */

@@ -188,6 +188,29 @@ typedef struct leveret_queue {
 leveret_status leveret_declare_queue(
     leveret_client* client, const char* name, unsigned flags, const leveret_field* arguments,
     leveret_queue* info);
+
+/* leveret::QueueOptions describes these options. */
+typedef struct leveret_queue_options {
+    /* This is "classic", "quorum" or "stream". */
+    const char* type;
+    unsigned flags;
+    /* A message that has failed so often goes to `dead_letter_queue`, which must be set. */
+    uint32_t max_attempts;
+    /* The delay after a failure doubles from the first of these two up to the second. */
+    uint32_t backoff_min_ms;
+    uint32_t backoff_max_ms;
+    /* The client creates this queue unless it exists. */
+    const char* dead_letter_queue;
+    uint64_t message_ttl_ms;
+    /* While so many messages are ready, a publish fails with LEVERET_NACKED. */
+    uint64_t max_length;
+    const leveret_field* arguments;
+} leveret_queue_options;
+
+/* Works like leveret_declare_queue(). `options` may be NULL. */
+leveret_status leveret_declare_queue_with(
+    leveret_client* client, const char* name, const leveret_queue_options* options,
+    leveret_queue* info);
 leveret_status leveret_queue_info(leveret_client* client, const char* name, leveret_queue* info);
 /* In these two, `removed` receives a number of messages, and may be NULL. */
 leveret_status leveret_purge_queue(leveret_client* client, const char* name, uint32_t* removed);
@@ -222,6 +245,19 @@ leveret_status leveret_publish_async(
 /* Waits until all earlier publishes have their result, and their callbacks have run. If it cannot
  * wait for a callback, it returns the error that this callback has yet to get. */
 leveret_status leveret_flush(leveret_client* client);
+
+/* Requests */
+
+/* Publishes the message, and waits for the answer of leveret_reply(). The caller passes `*answer`
+ * to leveret_free_answer(). A failure sets it to NULL. */
+leveret_status leveret_request(
+    leveret_client* client, const leveret_message* message, uint32_t timeout_ms,
+    const leveret_message** answer);
+/* NULL is allowed. */
+void leveret_free_answer(const leveret_message* answer);
+/* Sends the answer to the request's sender, and then acknowledges the request. If it fails, the
+ * request stays unsettled, and the caller still owns it. Otherwise it frees the request. */
+leveret_status leveret_reply(leveret_delivery* request, const leveret_message* answer);
 
 /* Consuming */
 
@@ -269,8 +305,9 @@ bool leveret_ack(leveret_delivery* delivery);
 /* Discards the message, or dead-letters it if its queue says so. */
 bool leveret_reject(leveret_delivery* delivery);
 bool leveret_requeue(leveret_delivery* delivery);
+/* The broker holds the message for at least the delay. */
 bool leveret_requeue_after(leveret_delivery* delivery, uint32_t delay_ms);
-/* Requeues the message after the consumer's retry delay. */
+/* Requeues the message after its queue's back-off, or else the consumer's retry delay. */
 void leveret_drop(leveret_delivery* delivery);
 
 /* Transactions. The broker sees nothing of one before its commit. */

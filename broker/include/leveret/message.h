@@ -1,10 +1,16 @@
 // The values that leveret::Client sends: messages, their properties, and field tables.
 #pragma once
 
+#include "leveret/result.h"
+
+#include <chrono>
 #include <concepts>
+#include <cstddef>
 #include <cstdint>
+#include <format>
 #include <map>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -12,6 +18,34 @@
 #include <vector>
 
 namespace leveret {
+
+/// This is a std::string that also takes a copy of a view, as in `.body = job.body()`.
+class OwnedString : public std::string {
+public:
+    using std::string::string;
+    using std::string::operator=;
+    OwnedString() = default;
+    OwnedString(std::string text) : std::string(std::move(text)) {}
+    OwnedString(std::string_view text) : std::string(text) {}
+    template <class Byte, std::size_t Size>
+    requires(sizeof(Byte) == 1) OwnedString(std::span<Byte, Size> bytes)
+        : std::string(reinterpret_cast<const char*>(bytes.data()), bytes.size()) {}
+};
+
+/// This is a time to live such as `30s`. AMQP carries it as a decimal number of milliseconds.
+class Expiration : public std::string {
+public:
+    using std::string::string;
+    using std::string::operator=;
+    Expiration() = default;
+    Expiration(std::string milliseconds) : std::string(std::move(milliseconds)) {}
+    template <class Count, class Unit>
+    Expiration(std::chrono::duration<Count, Unit> time)
+        : std::string(std::to_string(std::chrono::ceil<std::chrono::milliseconds>(time).count())) {}
+
+    /// Returns nothing if the message does not expire.
+    std::optional<std::chrono::milliseconds> duration() const;
+};
 
 class Value;
 using Array = std::vector<Value>;
@@ -34,6 +68,7 @@ struct Decimal {
 };
 
 /// A value in a Table. Integers of all widths become std::int64_t, and byte arrays become strings.
+/// A duration becomes a number of milliseconds, and a time of the system's clock a Timestamp.
 class Value {
 public:
     using Variant = std::variant<
@@ -52,6 +87,13 @@ public:
     Value(std::string_view value) : content_(std::string(value)) {}
     Value(std::string value) : content_(std::move(value)) {}
     Value(Timestamp value) : content_(value) {}
+    template <class Count, class Unit>
+    Value(std::chrono::duration<Count, Unit> time)
+        : Value(std::chrono::ceil<std::chrono::milliseconds>(time).count()) {}
+    template <class Duration>
+    Value(std::chrono::sys_time<Duration> time)
+        : Value(Timestamp{static_cast<std::uint64_t>(
+              std::chrono::floor<std::chrono::seconds>(time).time_since_epoch().count())}) {}
     Value(Decimal value) : content_(value) {}
     Value(Array value) : content_(std::move(value)) {}
     Value(Table value) : content_(std::move(value)) {}
@@ -63,6 +105,8 @@ public:
     }
     const Variant& variant() const { return content_; }
     bool operator==(const Value& other) const { return content_ == other.content_; }
+    /// Returns what std::format prints, such as `17`, `text` or `{"tags": ["a", "b"]}`.
+    std::string to_string() const;
 
 private:
     Variant content_;
@@ -78,8 +122,7 @@ struct Properties {
     std::optional<std::uint8_t> priority = {};
     std::string correlation_id = {};
     std::string reply_to = {};
-    /// This is the message's time to live in milliseconds, as a decimal number.
-    std::string expiration = {};
+    Expiration expiration = {};
     std::string message_id = {};
     std::optional<Timestamp> timestamp = {};
     std::string type = {};
@@ -91,12 +134,29 @@ struct Properties {
 
 struct Message {
     /// The default exchange routes to the queue that the routing key names.
-    std::string exchange = {};
-    std::string routing_key = {};
-    std::string body = {};
+    OwnedString exchange = {};
+    OwnedString routing_key = {};
+    OwnedString body = {};
     Properties properties = {};
     /// It is an error if no queue gets the message.
     bool mandatory = true;
 };
 
 }  // namespace leveret
+
+template <>
+struct std::formatter<leveret::OwnedString> : std::formatter<std::string_view> {};
+template <>
+struct std::formatter<leveret::Expiration> : std::formatter<std::string_view> {};
+template <>
+struct std::formatter<leveret::Value> : std::formatter<std::string_view> {
+    auto format(const leveret::Value& value, auto& context) const {
+        return std::formatter<std::string_view>::format(value.to_string(), context);
+    }
+    /// A Table or an Array would otherwise put quotes around each value.
+    void set_debug_format() = delete;
+};
+template <>
+struct std::formatter<leveret::Timestamp> : std::formatter<leveret::Value> {};
+template <>
+struct std::formatter<leveret::Decimal> : std::formatter<leveret::Value> {};

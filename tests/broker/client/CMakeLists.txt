@@ -4,6 +4,7 @@ endif()
 
 leveret_test(leveret_client_test
     SOURCES
+        calls_test.cc
         client_test.cc
         embedding_test.cc
         outcomes_test.cc

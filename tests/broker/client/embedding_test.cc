@@ -48,17 +48,26 @@ TEST(LookInside, BacksUpWhileItRunsAndOpensTheControlSocket) {
     const lvt::broker::TestCertificates files;
     const auto data = files.directory() / "data";
     const auto copy = files.directory() / "copy";
-    Broker broker =
-        Broker::start({.data_dir = data, .listen = false, .control_socket = true}).value();
+    Broker broker = Broker::start({.data_dir = data, .listen = false}).value();
     EXPECT_TRUE(broker.is_durable());
     EXPECT_TRUE(lvt::broker::connect_control_socket(data).has_value());
     Client client = broker.connect({.timeout = kPatience}).value();
     client.declare_queue("jobs").value();
     client.publish({"", "jobs", "saved"}).value();
     broker.backup(copy).value();
-    Broker restored = Broker::start({.data_dir = copy, .listen = false}).value();
+    Broker restored =
+        Broker::start({.data_dir = copy, .listen = false, .control_socket = false}).value();
     EXPECT_FALSE(lvt::broker::connect_control_socket(copy).has_value());
     EXPECT_EQ(restored.peek("jobs").value().at(0).body, "saved");
+}
+
+TEST(LookInside, IsNoConditionForAStart) {
+    if (!kMayUseDisk) GTEST_SKIP() << "the socket needs a data directory";
+    const lvt::broker::TestCertificates files;
+    const auto data = files.directory() / "data";
+    std::filesystem::create_directories(data / lvt::broker::kControlSocketName);
+    Broker broker = Broker::start({.data_dir = data, .listen = false}).value();
+    EXPECT_TRUE(broker.connect({.timeout = kPatience}).value().declare_queue("jobs"));
 }
 
 TEST(EmptyDataDir, IsRefused) {

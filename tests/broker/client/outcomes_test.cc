@@ -220,7 +220,9 @@ public:
     Result<void> check(const lvt::api::Outgoing&) const override { return {}; }
     void call(std::uint16_t, lvt::amqp::Method) override { sent += 'c'; }
     void publish(std::uint16_t, const lvt::api::Outgoing&) override { sent += 'p'; }
-    void settle(std::uint16_t, std::uint64_t, lvt::api::Verdict) override { sent += 's'; }
+    void settle(std::uint16_t, std::uint64_t, lvt::api::Verdict, lvt::Milliseconds) override {
+        sent += 's';
+    }
     bool withdraw(std::uint16_t, std::optional<std::uint64_t>) override { return false; }
     void close_channel(std::uint16_t) override {}
     void close() override {}

@@ -207,6 +207,48 @@ void delays_a_throwing_handler(Scene& scene) {
     scene.await_error("out of paper");
 }
 
+void backs_off_and_gives_up(Scene& scene) {
+    const std::string dead = scene.other + "-dead";
+    const QueueOptions options{
+        .type = "quorum", .max_attempts = 3, .backoff = {20ms, 1s}, .dead_letter_queue = dead};
+    scene.client.declare_queue(scene.other, options).value();
+    const ConsumeOptions patient{.retry_delay = std::getenv("LEVERET_URL") ? 100ms : 3'600'000ms};
+    const Consumer consumer =
+        scene.client.consume(scene.other, patient, scene.inbox.sink()).value();
+    const auto start = std::chrono::steady_clock::now();
+    scene.append(scene.client, "job");
+    for (std::uint32_t attempt = 1; attempt <= 3; ++attempt)
+        EXPECT_EQ(scene.inbox.take().attempts(), attempt);
+    EXPECT_GE(std::chrono::steady_clock::now() - start, 40ms);
+    EXPECT_EQ(take_body(scene.client, dead), "job");
+}
+
+void requeues_after_a_delay(Scene& scene) {
+    const Consumer consumer = scene.consume({.transactional = true});
+    scene.put("job").value();
+    Delivery job = scene.inbox.take();
+    const auto start = std::chrono::steady_clock::now();
+    EXPECT_TRUE(job.requeue(200ms));
+    EXPECT_TRUE(scene.inbox.take().ack());
+    EXPECT_GE(std::chrono::steady_clock::now() - start, 100ms);
+}
+
+void answers_each_request(Scene& scene) {
+    const auto echo = [](Delivery request) {
+        request.async_reply({.body = std::format("re: {}", request.body())}).then({});
+    };
+    Client server = scene.site.connect();
+    const Consumer consumer = server.consume(scene.queue, {}, echo).value();
+    // There are more than the prefetch count of the answers' consumer.
+    std::vector<std::promise<Result<Message>>> answers(120);
+    for (std::size_t i = 0; i < answers.size(); ++i)
+        scene.client.async_request({"", scene.queue, std::to_string(i)}, kPatience)
+            .then([&answer = answers[i]](auto result) { answer.set_value(std::move(result)); });
+    for (std::size_t i = 0; i < answers.size(); ++i)
+        EXPECT_EQ(answers[i].get_future().get()->body, std::format("re: {}", i));
+    EXPECT_EQ(server.request({"", scene.queue, "self"}, kPatience)->body, "re: self");
+}
+
 void lets_a_handler_call_the_client(Scene& scene) {
     scene.client.declare_queue(scene.other, {.type = "quorum"}).value();
     std::optional<Consumer> consumer;
@@ -418,6 +460,9 @@ const std::vector<Scenario> kScenarios{
     {"refuses_what_amqp_cannot_carry", refuses_what_amqp_cannot_carry},
     {"settles_in_three_ways", settles_in_three_ways},
     {"delays_a_throwing_handler", delays_a_throwing_handler},
+    {"backs_off_and_gives_up", backs_off_and_gives_up},
+    {"requeues_after_a_delay", requeues_after_a_delay},
+    {"answers_each_request", answers_each_request},
     {"lets_a_handler_call_the_client", lets_a_handler_call_the_client},
     {"resumes_on_a_recreated_queue", resumes_on_a_recreated_queue},
     {"commits_and_rolls_back", commits_and_rolls_back},

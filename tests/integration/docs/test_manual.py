@@ -197,10 +197,8 @@ class ManualTest(unittest.TestCase):
             with self.subTest(page=block.page.name, text=block.text[:60]):
                 path = self.directory / "shown.cc"
                 path.write_text(block.text)
-                # Only the public headers must compile as C++20.
-                standard = 23 if '#include "broker/' in block.text else 20
                 done = subprocess.run(
-                    ["g++", f"-std=c++{standard}", "-fsyntax-only", "-I", ROOT,
+                    ["g++", "-std=c++23", "-fsyntax-only", "-I", ROOT,
                      "-I", ROOT / "broker/include", path],
                     capture_output=True, text=True, check=False)
                 self.assertEqual("", done.stderr)

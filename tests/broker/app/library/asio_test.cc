@@ -98,11 +98,13 @@ TEST_F(AsioClient, ASignalCancelsOneReceiveAndLosesNothing) {
     std::optional<leveret::ErrorCode> code;
     jobs.async_receive(net::bind_cancellation_slot(signal.slot(), store_error(code)));
     signal.emit(net::cancellation_type::terminal);
+    context.run();
+    context.restart();
 
     for (int i = 0; i < 3; ++i) client.publish({.routing_key = "jobs", .body = "x"}).value();
     std::string bodies;
     run(receive_three(jobs, bodies));
-    EXPECT_EQ(code, leveret::ErrorCode::closed);
+    EXPECT_EQ(code, leveret::ErrorCode::cancelled);
     EXPECT_EQ(bodies, "xxx");
 }
 
@@ -116,6 +118,58 @@ TEST_F(AsioClient, CancelEndsEveryReceive) {
     context.run();
     EXPECT_EQ(before, leveret::ErrorCode::closed);
     EXPECT_EQ(after, leveret::ErrorCode::closed);
+}
+
+TEST_F(AsioClient, TheEndOfTheClientOrTheBrokerEndsEveryReceive) {
+    auto other = broker.connect().value();
+    auto jobs = leveret::AsyncConsumer::start(client, "jobs").value();
+    auto others = leveret::AsyncConsumer::start(other, "jobs").value();
+    std::optional<leveret::ErrorCode> closed;
+    std::optional<leveret::ErrorCode> stopped;
+    jobs.async_receive(store_error(closed));
+    others.async_receive(store_error(stopped));
+    client.close().value();
+    context.run_one();
+    EXPECT_EQ(closed, leveret::ErrorCode::closed);
+    broker.stop();
+    context.run();
+    EXPECT_EQ(stopped, leveret::ErrorCode::closed);
+}
+
+net::awaitable<void> move_one_job(leveret::Client& client) {
+    const auto await = [](auto call) {
+        return leveret::async(std::move(call), net::use_awaitable);
+    };
+    (co_await await(client.async_declare_queue("done"))).value();
+    const leveret::ConsumeOptions options{.transactional = true};
+    auto jobs =
+        (co_await await(leveret::AsyncConsumer::async_start(client, "jobs", options))).value();
+    leveret::Delivery job = (co_await jobs.async_receive(net::use_awaitable)).value();
+    leveret::Transaction step = client.transaction();
+    step.publish({.routing_key = "done", .body = job.body()});
+    step.ack(std::move(job));
+    (co_await await(step.async_commit())).value();
+    (co_await await(jobs.async_cancel())).value();
+    (co_await await(client.async_close())).value();
+}
+
+TEST_F(AsioClient, ACoroutineDeclaresCommitsAndClosesWithoutBlocking) {
+    client.publish(job).value();
+    auto other = broker.connect({.executor = leveret::post_to(context.get_executor())}).value();
+    run(move_one_job(other));
+    EXPECT_EQ(broker.peek("done")->at(0).body, "job 17");
+    EXPECT_EQ(client.queue_info("jobs")->messages, 0u);
+}
+
+TEST_F(AsioClient, ASignalCancelsAnyCall) {
+    net::cancellation_signal signal;
+    std::optional<leveret::ErrorCode> code;
+    leveret::async(
+        client.async_request(job, std::chrono::hours(1)),
+        net::bind_cancellation_slot(signal.slot(), store_error(code)));
+    signal.emit(net::cancellation_type::terminal);
+    context.run();
+    EXPECT_EQ(code, leveret::ErrorCode::cancelled);
 }
 
 TEST_F(AsioClient, HandlersRunOnTheHostsExecutor) {

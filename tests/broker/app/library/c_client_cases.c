@@ -250,6 +250,44 @@ static bool refuses_headers(leveret_client* client, const leveret_field* headers
            strstr(leveret_last_error(), why);
 }
 
+void check_typed_options(leveret_client* client) {
+    leveret_queue_options options = {.max_attempts = 2, .backoff_min_ms = 1, .max_length = 1};
+    REQUIRE(leveret_declare_queue_with(client, "work", &options, nullptr) == LEVERET_INVALID);
+    options.dead_letter_queue = "dead";
+    REQUIRE_OK(leveret_declare_queue_with(client, "work", &options, nullptr));
+    REQUIRE_OK(send_text(client, "work", "fails"));
+    REQUIRE(send_text(client, "work", "too many") == LEVERET_NACKED);
+    leveret_drop(next_of(client, "work"));
+    leveret_drop(next_of(client, "work"));
+    options = (leveret_queue_options){.dead_letter_queue = "dead", .message_ttl_ms = 1};
+    leveret_delivery* dead = next_of(client, "dead");
+    REQUIRE(has_body(dead, "fails") && leveret_ack(dead));
+    REQUIRE_OK(leveret_declare_queue_with(client, "brief", &options, nullptr));
+    REQUIRE_OK(send_text(client, "brief", "expires"));
+    dead = next_of(client, "dead");
+    REQUIRE(has_body(dead, "expires") && leveret_ack(dead));
+}
+
+static void answer_with_pong(void* context, leveret_delivery* request) {
+    (void)context;
+    const leveret_message pong = {.body = "pong", .size = 4, .type = "answer"};
+    if (leveret_reply(request, &pong) != LEVERET_OK) leveret_reject(request);
+}
+
+void check_requests(leveret_client* client) {
+    const leveret_message ping = text_for("jobs", "ping");
+    const leveret_message* answer = &ping;
+    REQUIRE(leveret_request(client, &ping, 1, &answer) == LEVERET_TIMEOUT && !answer);
+    leveret_consumer* server = nullptr;
+    REQUIRE_OK(leveret_consume(client, "jobs", nullptr, answer_with_pong, nullptr, &server));
+    REQUIRE_OK(send_text(client, "jobs", "no request"));
+    REQUIRE_OK(leveret_request(client, &ping, kWaitMs, &answer));
+    REQUIRE(answer->size == 4 && memcmp(answer->body, "pong", 4) == 0);
+    REQUIRE(same(answer->type, "answer"));
+    leveret_free_answer(answer);
+    leveret_cancel(server);
+}
+
 void check_wrong_arguments(leveret_client* client) {
     REQUIRE(send_text(nullptr, "jobs", "1") == LEVERET_INVALID);
     REQUIRE(same(leveret_last_error(), "the client is NULL"));

@@ -17,6 +17,8 @@ void check_topology(leveret_client* client);
 void check_consumer_and_callbacks(leveret_client* client);
 void check_stream(leveret_client* client);
 void check_transactions(leveret_client* client);
+void check_typed_options(leveret_client* client);
+void check_requests(leveret_client* client);
 void check_wrong_arguments(leveret_client* client);
 
 #ifdef __cplusplus

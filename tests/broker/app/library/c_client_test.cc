@@ -32,6 +32,8 @@ TEST_F(CClient, DeclaresBindsAndDeletes) { check_topology(client); }
 TEST_F(CClient, CallsHandlersAndCallbacks) { check_consumer_and_callbacks(client); }
 TEST_F(CClient, ReadsAStreamFromAnOffset) { check_stream(client); }
 TEST_F(CClient, CommitsAndRollsBack) { check_transactions(client); }
+TEST_F(CClient, TakesTypedOptions) { check_typed_options(client); }
+TEST_F(CClient, RequestsAndReplies) { check_requests(client); }
 TEST_F(CClient, RefusesWrongArguments) { check_wrong_arguments(client); }
 
 TEST_F(CClient, ConnectsToAUrl) {
