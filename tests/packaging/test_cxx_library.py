@@ -7,6 +7,7 @@ import re
 import shutil
 import socket
 import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
@@ -19,7 +20,7 @@ PROJECT = """
 cmake_minimum_required(VERSION 3.25)
 project(host LANGUAGES CXX)
 find_package(leveret CONFIG REQUIRED)
-add_subdirectory(job_queue)
+add_subdirectory(pipeline)
 add_subdirectory(outbox)
 foreach(name readme coroutine cut_off)
     add_executable(${name} ${name}.cc)
@@ -58,7 +59,8 @@ class CxxLibraryTest(unittest.TestCase):
                         for name in ("libleveret0", "libleveret-dev", "leveret-dev")]
         for package in cls.packages:
             cls.run_command("dpkg-deb", "-x", package, ".")
-        for example in ("job_queue", "outbox"):
+        cls.run_command("dpkg-deb", "-x", next(PACKAGES.glob("leveret_*.deb")), "server")
+        for example in ("pipeline", "outbox"):
             shutil.copytree(ROOT / "examples" / example, cls.directory / example,
                             ignore=shutil.ignore_patterns("build"))
         for name, page in PAGES.items():
@@ -108,7 +110,6 @@ class CxxLibraryTest(unittest.TestCase):
                 self.assertIn(f"accepted {number}", done.stdout)
         definitions = self.directory / "orders.json"
         definitions.write_text('{"queues": [{"vhost": "/", "name": "orders", "durable": true}]}')
-        self.run_command("dpkg-deb", "-x", next(PACKAGES.glob("leveret_*.deb")), "server")
         pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
         with subprocess.Popen([self.directory / "server/usr/bin/leveret", "test", "--definitions",
                                definitions, "--until-stdin-ends"], **pipes) as remote:
@@ -132,27 +133,10 @@ class CxxLibraryTest(unittest.TestCase):
                  if not line.startswith("d")]
         self.assertEqual(sorted(set(files)), sorted(files))
 
-    def test_the_job_queue_survives_kill_9(self):
-        program = self.directory / "build/job_queue/job_queue"
-        lines = []
-        for first in (0, 100, 200):
-            with subprocess.Popen([program, "jobs", "20"], cwd=self.directory, text=True,
-                                  stdin=subprocess.PIPE, stdout=subprocess.PIPE) as process:
-                try:
-                    process.stdin.write("".join(f"{first + i}\n" for i in range(100)))
-                    process.stdin.flush()
-                    while f"accepted {first + 50}\n" not in lines:
-                        lines.append(process.stdout.readline())
-                        self.assertTrue(lines[-1], "the program has ended")
-                finally:
-                    process.kill()
-                lines += process.stdout.readlines()
-        lines += self.run_command(program, "jobs", "0").splitlines()
-
-        accepted, done = ({line.split()[1] for line in lines if line.startswith(word)}
-                          for word in ("accepted", "done"))
-        self.assertEqual(set(), accepted - done)
-        self.assertEqual("", self.run_command(program, "jobs", "0"))
+    def test_the_pipeline_survives_kill_9(self):
+        self.run_command("env", "PIPELINE=build/pipeline/pipeline",
+                         "LEVERET=server/usr/bin/leveret", sys.executable,
+                         ROOT / "tests/broker/app/pipeline_test.py", "Kills")
 
 
 if __name__ == "__main__":

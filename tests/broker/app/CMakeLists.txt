@@ -41,6 +41,17 @@ leveret_test(leveret_serve_test
 target_compile_definitions(leveret_serve_test PRIVATE LEVERET_BINARY="$<TARGET_FILE:leveret>")
 add_dependencies(leveret_serve_test leveret)
 
+# The example is built with this build's options, so that the sanitizers see it too.
+add_executable(pipeline ${PROJECT_SOURCE_DIR}/examples/pipeline/pipeline.cc)
+target_link_libraries(pipeline PRIVATE leveret_app leveret_warnings)
+target_compile_options(pipeline PRIVATE -O0)
+set(pipeline
+    TARGETS pipeline leveret
+    ENVIRONMENT PIPELINE=$<TARGET_FILE:pipeline> LEVERET=$<TARGET_FILE:leveret>)
+leveret_python_test(embedding.pipeline pipeline_test.Kills
+    LABELS embedding integration concurrent ${pipeline})
+leveret_python_test(embedding.inspect pipeline_test.Inspect LABELS embedding integration ${pipeline})
+
 # A project of its own that embeds the broker: through find_package, from this build tree and from an install prefix.
 foreach(where build_tree install_prefix)
     set(package_dir ${PROJECT_BINARY_DIR})

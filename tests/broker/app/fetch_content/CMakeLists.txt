@@ -3,11 +3,12 @@ cmake_minimum_required(VERSION 3.25)
 project(fetch_content LANGUAGES CXX)
 
 include(FetchContent)
-FetchContent_Declare(leveret SOURCE_DIR ${LEVERET_SOURCE})
+FetchContent_Declare(leveret SOURCE_DIR ${LEVERET_SOURCE} OVERRIDE_FIND_PACKAGE)
 FetchContent_MakeAvailable(leveret)
 
 add_executable(fetch_content fetch_content.cc)
 target_link_libraries(fetch_content PRIVATE leveret::leveret)
+add_subdirectory(${LEVERET_SOURCE}/examples/pipeline pipeline)
 
 foreach(target leveret leveret_bench protocol_test core_bench)
     if(TARGET ${target})
