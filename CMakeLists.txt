@@ -202,7 +202,7 @@ add_subdirectory(storage)
 add_subdirectory(cluster)
 add_subdirectory(broker)
 leveret_parsers(
-    leveret_protocol leveret_storage leveret_raft leveret_transport leveret_cluster_node
+    leveret_protocol leveret_storage leveret_outbound leveret_raft leveret_transport leveret_cluster_node
     leveret_core_types leveret_session leveret_amqp leveret_proxy leveret_config leveret_http leveret_http_server
     leveret_amqp_client leveret_sqs leveret_stomp leveret_websocket
     leveret_http_codec leveret_mqtt_codec leveret_stomp_codec leveret_websocket_codec)

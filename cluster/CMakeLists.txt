@@ -1,3 +1,4 @@
+add_subdirectory(outbound)
 add_subdirectory(discovery)
 add_subdirectory(raft)
 add_subdirectory(node)

@@ -80,11 +80,14 @@ if((CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_
 endif()
 
 find_package(Threads REQUIRED)
-leveret_package(Boost 1.81 1 "libboost-json-dev" COMPONENTS json)
-if(Boost_FOUND AND NOT TARGET Boost::json)
-    string(APPEND leveret_unmet
-        "\n  Boost.JSON is needed, but it is missing (Debian: libboost-json-dev)")
-endif()
+leveret_package(Boost 1.81 1 "libboost-json-dev, libboost-url-dev" COMPONENTS json url)
+foreach(part json url)
+    string(TOUPPER ${part} upper)
+    if(Boost_FOUND AND NOT TARGET Boost::${part})
+        string(APPEND leveret_unmet
+            "\n  Boost.${upper} is needed, but it is missing (Debian: libboost-${part}-dev)")
+    endif()
+endforeach()
 leveret_package(fmt 9.1 12 libfmt-dev CONFIG)
 leveret_package(OpenSSL 3.0 3 libssl-dev)
 

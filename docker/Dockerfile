@@ -18,7 +18,7 @@ FROM debian:bookworm-slim
 # rabbitmqadmin is RabbitMQ's own, a script in Python, out of Debian's package.
 RUN apt-get update \
     && apt-get install -y --no-install-recommends ca-certificates gosu python3 \
-        libboost-json1.81.0 libc-ares2 libcurl4 libfmt9 libldap-2.5-0 libpugixml1v5 libpcre2-8-0 libre2-9 librocksdb7.8 libspdlog1.10 libssl3 \
+        libboost-json1.81.0 libboost-url1.81.0 libc-ares2 libcurl4 libfmt9 libldap-2.5-0 libpugixml1v5 libpcre2-8-0 libre2-9 librocksdb7.8 libspdlog1.10 libssl3 \
     && cd /tmp && apt-get download rabbitmq-server \
     && dpkg-deb --fsys-tarfile rabbitmq-server_*.deb | tar -x -C / ./usr/bin/rabbitmqadmin \
     && rm -rf /tmp/rabbitmq-server_*.deb /var/lib/apt/lists/*

@@ -91,7 +91,8 @@ def needed_libraries(binary: Path) -> str:
 def needed_headers(targets: str) -> str:
     """The packages that CMake's targets name files of, or look up."""
     found = {"libfmt-dev", "libssl-dev", "zlib1g-dev"}
-    boost = ("/usr/include/boost/version.hpp", "/usr/lib/*/libboost_json.so")
+    boost = ("/usr/include/boost/version.hpp", "/usr/lib/*/libboost_json.so",
+             "/usr/lib/*/libboost_url.so")
     for path in {*boost, *re.findall(r'/usr/lib/[^;"]*\.so', targets)}:
         found.add(run("dpkg", "-S", path).split(":")[0])
     return ", ".join(sorted(found))

@@ -30,8 +30,8 @@ readonly boost
 # g++ are too old, newer ones must come first on the path (see install_toolchain).
 readonly tool_packages=(cmake ninja-build g++ ccache)
 readonly library_packages=(
-    "libboost$boost-dev" "libboost-json$boost-dev" librocksdb-dev libssl-dev libpcre2-dev
-    libfmt-dev libspdlog-dev libcli11-dev libraft-dev libre2-dev
+    "libboost$boost-dev" "libboost-json$boost-dev" "libboost-url$boost-dev" librocksdb-dev
+    libssl-dev libpcre2-dev libfmt-dev libspdlog-dev libcli11-dev libraft-dev libre2-dev
     libcurl4-openssl-dev libc-ares-dev libpugixml-dev libldap-dev zlib1g-dev
 )
 readonly unit_test_packages=(libgtest-dev libgmock-dev)

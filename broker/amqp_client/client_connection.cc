@@ -1,12 +1,12 @@
 #include "broker/amqp_client/client_connection.h"
 
 #include "broker/amqp_client/handshake.h"
+#include "cluster/outbound/address.h"
 #include "protocol/amqp/frame_decoder.h"
 #include "protocol/amqp/method_frame.h"
 #include "protocol/base/retry_later.h"
 
 #include <fmt/format.h>
-#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <poll.h>
@@ -50,36 +50,12 @@ ClientConnection::ClientConnection(OwnedFd socket)
 }
 
 Result<ClientConnection> ClientConnection::open(const AmqpUrl& url, ByteView connection_name) {
-    Result<OwnedFd> socket = connect(url);
+    Result<OwnedFd> socket = connect_blocking(url.host, url.port);
     if (socket.has_error()) return std::move(socket).error();
     ClientConnection connection(std::move(*socket));
     if (url.tls) LVT_TRY(connection.start_tls(url));
     LVT_TRY(connection.log_in(url, connection_name));
     return connection;
-}
-
-Result<OwnedFd> ClientConnection::connect(const AmqpUrl& url) {
-    addrinfo hints{};
-    hints.ai_socktype = SOCK_STREAM;
-    addrinfo* addresses = nullptr;
-    const Bytes port = std::to_string(url.port);
-    if (const int code = ::getaddrinfo(url.host.c_str(), port.c_str(), &hints, &addresses)) {
-        return Error{ErrorKind::io, fmt::format("{}: {}", url.host, ::gai_strerror(code))};
-    }
-    Error error{ErrorKind::io, fmt::format("{}: no address", url.host)};
-    for (const addrinfo* address = addresses; address; address = address->ai_next) {
-        const int descriptor =
-            ::socket(address->ai_family, address->ai_socktype | SOCK_CLOEXEC, address->ai_protocol);
-        if (descriptor < 0) continue;
-        if (::connect(descriptor, address->ai_addr, address->ai_addrlen) == 0) {
-            ::freeaddrinfo(addresses);
-            return OwnedFd(descriptor);
-        }
-        error = system_error(fmt::format("cannot connect to {}:{}", url.host, url.port));
-        ::close(descriptor);
-    }
-    ::freeaddrinfo(addresses);
-    return error;
 }
 
 Result<void> ClientConnection::start_tls(const AmqpUrl& url) {

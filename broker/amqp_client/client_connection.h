@@ -49,7 +49,6 @@ public:
 
 private:
     explicit ClientConnection(OwnedFd socket);
-    static Result<OwnedFd> connect(const AmqpUrl& url);
     Result<void> start_tls(const AmqpUrl& url);
     /// TlsStream never blocks, so this waits for the socket in its place, for less than a second.
     bool await(short events, timeval timeout) const;

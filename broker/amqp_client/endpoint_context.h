@@ -32,7 +32,7 @@ struct EndpointContext {
     std::uint64_t turn_bytes = 0;
     bool wakes_readers = false;
     SpillPlace spill_place;
-    /// The first host name creates it, because it has a thread.
+    /// The first connection creates it.
     std::unique_ptr<NameResolver> resolver;
     /// Each link keeps a function here, under its address, that shortens its reconnect delays. Only
     /// the test kit's clock causes a call.

@@ -1,5 +1,7 @@
 #include "broker/amqp_client/link_uri.h"
 
+#include "cluster/outbound/url.h"
+#include "protocol/base/assert.h"
 #include "protocol/base/log_text.h"
 
 #include <fmt/format.h>
@@ -43,15 +45,11 @@ Result<LinkUri> parse_link_uri(ByteView text) {
     if (text.find("://") != text.rfind("://"))
         return Error{ErrorKind::invalid, "write several URIs as a JSON list"};
     const ByteView address_and_path = text.substr(0, text.find('?'));
-    const std::size_t slashes = address_and_path.find("//");
-    const ByteView scheme = text.substr(0, slashes == ByteView::npos ? 0 : slashes + 2);
-    const ByteView rest = address_and_path.substr(scheme.size());
-    const ByteView authority = rest.substr(0, rest.find('/'));
-    const ByteView path = rest.substr(authority.size());
     const ByteView query = text.substr(address_and_path.size());
+    const std::optional<Url> parts = parse_url(address_and_path);
     // Parts of a password with an unescaped delimiter would be shown as the host, the path or a
     // wrong key. So an error quotes nothing that may be a part of one.
-    if (path.find('@') != ByteView::npos)
+    if (parts && parts->path.contains('@'))
         return Error{
             ErrorKind::invalid, "write '/' as %2F in a password, and '@' as %40 in a path"};
     LinkUri uri;
@@ -63,16 +61,15 @@ Result<LinkUri> parse_link_uri(ByteView text) {
             ErrorKind::invalid,
             "its address or a query key is wrong; write '?' as %3F and '&' as %26 in a password"};
     }
-    const std::size_t at = authority.rfind('@');
+    ASSERT(parts);
     uri.url = std::move(*url);
-    uri.has_user = at != ByteView::npos && at > 0;
+    uri.has_user = parts->password || !parts->user.value_or("").empty();
     if (uri.url.user.find('\0') != Bytes::npos)
         return Error{ErrorKind::invalid, "its user has a zero byte"};
-    uri.has_password = uri.has_user && authority.find(':') < at;
-    uri.has_vhost = path.size() > 1;
-    const ByteView address = at == ByteView::npos ? authority : authority.substr(at + 1);
-    uri.local = address.empty();
-    uri.shown = Bytes(scheme).append(address).append(path);
+    uri.has_password = parts->password.has_value();
+    uri.has_vhost = parts->path.size() > 1;
+    uri.local = parts->address.empty();
+    uri.shown = fmt::format("{}://{}{}", parts->scheme, parts->address, parts->path);
     return uri;
 }
 

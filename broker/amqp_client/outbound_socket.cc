@@ -25,6 +25,7 @@ constexpr std::size_t kSparingReadBytes = 16 * 1024;
 constexpr std::size_t kOutputPartBytes = 512 * 1024;
 constexpr std::size_t kSpilledOutputMin = 16 * 1024;
 constexpr int kCallsBeforeSpill = 2;
+constexpr Milliseconds kOutboundDialTimeout{10'000};
 
 bool would_block() { return errno == EAGAIN || errno == EWOULDBLOCK || errno == EINTR; }
 
@@ -36,39 +37,29 @@ OutboundSocket::~OutboundSocket() = default;
 
 void OutboundSocket::connect(const AmqpUrl& url) {
     url_ = url;
-    if (is_numeric_host(url.host)) {
-        addresses_ = {url.host};
-        return dial({});
-    }
     if (!context_.resolver) context_.resolver = std::make_unique<NameResolver>(context_.loop);
-    context_.resolver->resolve(url.host, [weak = weak_from_this()](std::vector<std::string> found) {
-        const auto self = weak.lock();
-        if (!self || self->phase_ == Phase::closed) return;
-        self->addresses_ = std::move(found);
-        self->dial("the host name cannot be resolved");
-    });
+    dial_ = Dial::start(
+        context_.loop,
+        [&resolver = *context_.resolver](const std::string& host, NameResolver::Resolved done) {
+            resolver.resolve(host, std::move(done));
+        },
+        {url.host, url.port, kOutboundDialTimeout},
+        [weak = weak_from_this()](Dial::Outcome outcome) {
+            if (const auto self = weak.lock()) self->on_dialled(std::move(outcome));
+        });
 }
 
-/// `error` is reported if no address is left.
-void OutboundSocket::dial(std::string error) {
-    while (!addresses_.empty()) {
-        const int fd = dial_peer(addresses_.front(), url_.port);
-        if (fd < 0) error = std::strerror(errno);
-        addresses_.erase(addresses_.begin());
-        if (fd < 0) continue;
-        socket_.emplace(context_.loop, fd);
-        return socket_->wait_writable(shared_from_this());
+void OutboundSocket::on_dialled(Dial::Outcome outcome) {
+    if (url_.avoids_loopback && local_end(outcome.socket.get()).loopback) {
+        if (dial_->resume()) return;
+        outcome.failure = "the link's author may not log in as one of the loopback_users";
     }
-    break_later("cannot connect to " + host_and_port(url_.host, url_.port) + ": " + error);
-}
-
-void OutboundSocket::on_connected() {
-    int error = 0;
-    socklen_t size = sizeof error;
-    ::getsockopt(socket_->fd(), SOL_SOCKET, SO_ERROR, &error, &size);
-    if (error != 0) return dial(std::strerror(error));
-    if (url_.avoids_loopback && local_end(socket_->fd()).loopback)
-        return dial("the link's author may not log in as one of the loopback_users");
+    dial_.reset();
+    if (!outcome.failure.empty())
+        return break_later(
+            "cannot connect to " + host_and_port(url_.host, url_.port) + ": " + outcome.failure);
+    socket_.emplace(context_.loop, outcome.socket.release());
+    enable_peer_keepalive(socket_->fd());
     // A broker with an alarm reads nothing for a long time, which must not end the connection.
     const unsigned no_timeout = 0;
     ::setsockopt(socket_->fd(), IPPROTO_TCP, TCP_USER_TIMEOUT, &no_timeout, sizeof no_timeout);
@@ -135,7 +126,6 @@ void OutboundSocket::pause_reading(bool paused) {
 }
 
 void OutboundSocket::on_writable() {
-    if (phase_ == Phase::connecting) return on_connected();
     if (phase_ == Phase::handshake) return shake_hands();
     if (tls_ && tls_->wants_write()) on_readable();
     flush();
@@ -231,6 +221,7 @@ void OutboundSocket::break_later(std::string reason) {
 
 void OutboundSocket::close_socket() {
     if (std::exchange(phase_, Phase::closed) == Phase::open && tls_) tls_->say_goodbye();
+    dial_.reset();
     socket_.reset();
     earlier_.clear();
     output_.clear();

@@ -3,6 +3,7 @@
 
 #include "broker/amqp_client/amqp_url.h"
 #include "broker/amqp_client/endpoint_context.h"
+#include "broker/net/io/dial.h"
 #include "broker/net/io/event_loop.h"
 
 #include <algorithm>
@@ -19,7 +20,6 @@ public:
     explicit OutboundSocket(EndpointContext& context);
     ~OutboundSocket() override;
 
-    /// Tries the addresses of the URL's host in turn.
     void connect(const AmqpUrl& url);
     void adopt(OwnedFd socket);
     /// Returns the buffer to append to. It is written when the loop's current handler has ended.
@@ -61,8 +61,7 @@ private:
 
     void on_readable() override;
     void on_writable() override;
-    void dial(std::string error);
-    void on_connected();
+    void on_dialled(Dial::Outcome outcome);
     void shake_hands();
     void wait_for_input();
     void end_part();
@@ -73,8 +72,7 @@ private:
 
     EndpointContext& context_;
     AmqpUrl url_;
-    /// These addresses have not been tried yet.
-    std::vector<std::string> addresses_;
+    std::shared_ptr<Dial> dial_;
     std::optional<WatchedSocket> socket_;
     std::unique_ptr<TlsStream> tls_;
     Phase phase_ = Phase::connecting;

@@ -79,7 +79,14 @@ target_link_libraries(leveret_c_interface PRIVATE leveret_app leveret_config lev
 if(LEVERET_SHARED)
     # The library has its own hidden copy of Boost.JSON. The symbols of libboost_json carry no
     # version, so the loader would replace them with those of a host that has another Boost.
-    file(CONFIGURE OUTPUT private_json.cc CONTENT "#include <boost/json/src.hpp>\n")
+    # The same holds for Boost.URL, whose sources come with its headers only before version 1.83.
+    file(CONFIGURE OUTPUT private_json.cc CONTENT [[
+#include <boost/json/src.hpp>
+#include <boost/version.hpp>
+#if BOOST_VERSION < 108300
+#include <boost/url/src.hpp>
+#endif
+]])
     # libleveret.so shows only the C and C++ interfaces.
     add_library(leveret_c SHARED
         library/wrapped_symbols.cc ${CMAKE_CURRENT_BINARY_DIR}/private_json.cc)

@@ -1,8 +1,8 @@
 #include "broker/config/values.h"
 
 #include "cluster/discovery/redaction.h"
+#include "cluster/outbound/address.h"
 
-#include <arpa/inet.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -79,12 +79,6 @@ bool sized(std::string_view text, const Unit (&units)[N], std::uint64_t& out) {
     return false;
 }
 
-bool numeric_address(const std::string& host) {
-    unsigned char octets[16];
-    return inet_pton(AF_INET, host.c_str(), octets) == 1 ||
-           inet_pton(AF_INET6, host.c_str(), octets) == 1;
-}
-
 }  // namespace
 
 Expected parse_integer(
@@ -158,7 +152,7 @@ Expected parse_listen_address(std::string_view text, ListenAddress& out) {
         if (host.size() > 2 && host.front() == '[' && host.back() == ']')
             host = host.substr(1, host.size() - 2);
         address.host = host;
-        if (!numeric_address(address.host)) return expected;
+        if (!is_address(address.host)) return expected;
         text.remove_prefix(colon + 1);
     }
     std::int64_t port = 0;

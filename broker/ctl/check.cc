@@ -2,13 +2,14 @@
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/node_status.h"
 #include "broker/ctl/verb.h"
+#include "cluster/outbound/address.h"
 #include "protocol/base/json_fields.h"
+#include "protocol/base/parse_number.h"
 #include "protocol/base/text.h"
 
 #include <boost/json/object.hpp>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
-#include <netdb.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -85,19 +86,8 @@ int print_named(VerbContext& context, const char* name, const json::value& value
 bool can_connect(std::string host, const std::string& port, Milliseconds timeout) {
     if (host.size() > 2 && host.front() == '[') host = host.substr(1, host.size() - 2);
     if (host == "::" || host == "0.0.0.0") host = "localhost";
-    addrinfo hints{};
-    hints.ai_socktype = SOCK_STREAM;
-    addrinfo* found = nullptr;
-    if (::getaddrinfo(host.c_str(), port.c_str(), &hints, &found) != 0) return false;
-    const timeval limit{timeout.count() / 1000, timeout.count() % 1000 * 1000};
-    bool connected = false;
-    for (const addrinfo* at = found; at && !connected; at = at->ai_next) {
-        const OwnedFd socket{::socket(at->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0)};
-        ::setsockopt(socket.get(), SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof limit);
-        connected = socket.get() >= 0 && ::connect(socket.get(), at->ai_addr, at->ai_addrlen) == 0;
-    }
-    ::freeaddrinfo(found);
-    return connected;
+    const auto number = parse_number<std::uint16_t>(port);
+    return number && connect_blocking(host, *number, timeout).has_value();
 }
 
 /// Joins the different values of a list with commas.

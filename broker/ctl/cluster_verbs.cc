@@ -1,6 +1,7 @@
 // Verbs about the cluster.
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
+#include "protocol/base/json_fields.h"
 
 #include <fmt/format.h>
 #include <poll.h>
@@ -27,6 +28,9 @@ int print_cluster_status(VerbContext& context, json::value& reply) {
     if (context.wants_json() || !reply.is_object()) return context.print_json(reply);
     const json::object& status = reply.get_object();
     context.out << "Basics\n\nCluster name: " << shown_text(status.at("cluster_name")) << '\n';
+    if (const json::value* const own = json_field(reply, "leveret"))
+        if (const std::string error = string_field(*own, "discovery_error"); !error.empty())
+            context.out << "Peer discovery fails: " << error << '\n';
     print_names(context.out, "Disk Nodes", status.at("disk_nodes"));
     print_names(context.out, "Running Nodes", status.at("running_nodes"));
     context.out << "\nVersions\n\n";

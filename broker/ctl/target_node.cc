@@ -3,13 +3,13 @@
 #include "broker/config/load/load_config.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
+#include "cluster/outbound/address.h"
 #include "protocol/base/text.h"
 
 #include <boost/json/array.hpp>
 #include <fmt/format.h>
 #include <ifaddrs.h>
 #include <netdb.h>
-#include <netinet/in.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -49,28 +49,10 @@ bool is_interface_address(const std::string& host) {
     ifaddrs* all = nullptr;
     if (::getifaddrs(&all) != 0) return false;
     bool found = false;
-    for (const ifaddrs* one = all; one && !found; one = one->ifa_next) {
-        if (!one->ifa_addr) continue;
-        const socklen_t size =
-            one->ifa_addr->sa_family == AF_INET6 ? sizeof(sockaddr_in6) : sizeof(sockaddr_in);
-        std::array<char, NI_MAXHOST> text{};
-        const int error = ::getnameinfo(
-            one->ifa_addr, size, text.data(), text.size(), nullptr, 0, NI_NUMERICHOST);
-        found = error == 0 && host == text.data();
-    }
+    for (const ifaddrs* one = all; one && !found; one = one->ifa_next)
+        found = one->ifa_addr && !host.empty() && host == address_text(*one->ifa_addr);
     ::freeifaddrs(all);
     return found;
-}
-
-/// Returns what `hostname -f` prints.
-std::string canonical_host(const std::string& host) {
-    addrinfo hints{};
-    hints.ai_flags = AI_CANONNAME;
-    addrinfo* found = nullptr;
-    if (::getaddrinfo(host.c_str(), nullptr, &hints, &found) != 0) return host;
-    std::string name = found->ai_canonname ? lower_case(found->ai_canonname) : host;
-    ::freeaddrinfo(found);
-    return name;
 }
 
 /// Only the machine's own name is ever resolved, so an unknown host fails without a DNS timeout.
@@ -80,7 +62,7 @@ bool is_this_machine(const std::string& host) {
     if (::gethostname(buffer.data(), buffer.size() - 1) != 0) return false;
     const std::string own = lower_case(buffer.data());
     if (abbreviates(host, own)) return true;
-    if (host.starts_with(own + ".") && host == canonical_host(own)) return true;
+    if (host.starts_with(own + ".") && host == lower_case(canonical_host_name(own))) return true;
     // $HOSTNAME overrides the machine's name, and completes a -n without a host.
     return host == lower_case(process_sources({}).machine.host_name);
 }

@@ -29,13 +29,10 @@ leveret_library(leveret_logins COLD
         reply_cache.cc
         service_backend.cc
         setting_reader.cc
-        tls_context.cc
         web_client.cc
-        web_url.cc
         worker_pool.cc
     LIBRARIES leveret_net leveret_core leveret_auth leveret_config leveret_discovery Boost::json
         OpenSSL::Crypto OpenSSL::SSL)
-target_include_directories(leveret_logins SYSTEM PRIVATE ${CURL_INCLUDE_DIR})
 leveret_optional(leveret_logins LDAP "^ldap/")
 if(LEVERET_LDAP)
     target_include_directories(leveret_logins SYSTEM PRIVATE ${LDAP_INCLUDE_DIR})

@@ -1,6 +1,7 @@
 #include "broker/logins/http_user_service.h"
 
 #include "cluster/discovery/curl_library.h"
+#include "cluster/outbound/url.h"
 #include "protocol/base/text.h"
 
 #include <fmt/format.h>
@@ -119,8 +120,7 @@ private:
 std::string read_service_url(SettingReader& reader, const std::string& kind) {
     const std::string name = kind + "_path";
     std::string url = reader.text(name, "http://localhost:8000/auth/" + kind);
-    const bool has_scheme = url.starts_with("http://") || url.starts_with("https://");
-    if (!has_scheme || url.find_first_of(" \t#") != std::string::npos)
+    if (!is_web_url(url) || url.find_first_of(" \t#") != std::string::npos)
         reader.reject(name, "expected a URL that begins with http:// or https://");
     return url;
 }
@@ -184,7 +184,7 @@ Result<UserService> make_http_user_service(const SettingSource& source) {
         .idle_timeout = kHttpIdleTimeout,
         .needs_client_id = true};
     if (!request.tls.verify_peer || !uses_https(*settings)) return service;
-    request.authorities = std::make_shared<SharedTlsContext>(BackendTls{request.tls.cacertfile});
+    request.authorities = std::make_shared<SharedTlsContext>(ClientTls{request.tls.cacertfile});
     if (const auto loaded = request.authorities->get(); loaded.has_error())
         return Error{
             ErrorKind::invalid, "auth_http.ssl_options.cacertfile: " + loaded.error().message};

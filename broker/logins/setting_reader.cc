@@ -59,8 +59,8 @@ std::string SettingReader::file(const std::string& name) {
     return path;
 }
 
-BackendTls SettingReader::tls() {
-    BackendTls tls{
+ClientTls SettingReader::tls() {
+    ClientTls tls{
         file("ssl_options.cacertfile"),
         file("ssl_options.certfile"),
         file("ssl_options.keyfile"),

@@ -2,7 +2,7 @@
 #pragma once
 
 #include "broker/config/login_config.h"
-#include "broker/logins/tls_context.h"
+#include "cluster/outbound/client_tls.h"
 #include "protocol/base/clock.h"
 
 #include <optional>
@@ -35,7 +35,7 @@ public:
     /// The first choice is the default.
     std::string_view choice(const std::string& name, const std::vector<std::string_view>& choices);
     /// Reads ssl_options.*.
-    BackendTls tls();
+    ClientTls tls();
 
     /// Records a mistake. `why` must not contain a secret.
     void reject(const std::string& name, const std::string& why);

@@ -1,11 +1,9 @@
 #include "broker/logins/web_client.h"
 
-#include "broker/logins/web_url.h"
-#include "cluster/discovery/curl_library.h"
 #include "cluster/discovery/http_client.h"
+#include "cluster/outbound/url.h"
 
 #include <fmt/format.h>
-#include <openssl/ssl.h>
 
 #include <set>
 
@@ -20,29 +18,10 @@ constexpr int kSeeOther = 303;
 
 bool is_redirect(int status) { return std::set{301, 302, kSeeOther, 307, 308}.contains(status); }
 
-/// The broker may have its own copy of OpenSSL, whose objects the other copy cannot use.
-bool shares_openssl_with_curl() {
-    const Result<const discovery::CurlLibrary*> curl = discovery::curl_library();
-    return curl.has_value() && (*curl)->openssl == reinterpret_cast<const void*>(&SSL_CTX_new);
-}
-
 discovery::HttpOptions curl_options(const WebRequest& request) {
     discovery::HttpOptions options;
-    options.tls.verify_peer = request.tls.verify_peer;
-    options.tls.verify_host = request.tls.verify_host;
-    options.tls.ca_file = request.tls.cacertfile;
-    options.tls.trusts_only_ca_file = true;
-    options.tls.certificate_file = request.tls.certfile;
-    options.tls.key_file = request.tls.keyfile;
-    options.tls.key_password = request.tls.key_password;
-    if (request.authorities && shares_openssl_with_curl()) {
-        options.tls.add_authorities = [authorities = request.authorities](void* ssl_context) {
-            const auto shared = authorities->get();
-            return shared.has_value() && SSL_CTX_set1_verify_cert_store(
-                                             static_cast<SSL_CTX*>(ssl_context),
-                                             SSL_CTX_get_cert_store(shared->get())) == 1;
-        };
-    }
+    options.tls = request.tls;
+    options.authorities = request.authorities;
     options.connect_timeout = request.connect_timeout;
     options.body_bytes_max = request.answer_bytes_max;
     options.reports_long_body = true;
@@ -59,13 +38,14 @@ discovery::HttpRequest curl_request(const WebRequest& request, const std::string
         sent.headers = {{"Content-Type", "application/x-www-form-urlencoded"}};
         sent.body = *request.form;
     }
-    const std::optional<UrlParts> url = split_url(request.url);
-    if (server_name.empty() || !url || url->scheme != "https://") return sent;
+    const std::optional<Url> url = parse_url(request.url);
+    if (server_name.empty() || !url || url->scheme != "https") return sent;
     // libcurl takes the name for TLS only from the URL.
-    sent.url =
-        fmt::format("{}{}{}{}{}", url->scheme, url->credentials, server_name, url->port, url->rest);
-    sent.connect_host = url->host;
-    sent.headers.emplace_back("Host", fmt::format("{}{}", url->host, url->port));
+    sent.connect_host =
+        url->port == 0 ? url->address : url->address.substr(0, url->address.rfind(':'));
+    const auto host_at = static_cast<std::size_t>(url->address.data() - request.url.data());
+    sent.url.replace(host_at, sent.connect_host.size(), server_name);
+    sent.headers.emplace_back("Host", url->address);
     return sent;
 }
 
@@ -106,7 +86,8 @@ WebAnswer WebConnection::send(WebRequest request) {
         if (!is_redirect(status)) return {status, std::move(response->body)};
         if (redirects == kRedirectsMax)
             return {status, {}, fmt::format("it redirects more than {} times", kRedirectsMax)};
-        std::optional<Bytes> target = redirect_target(request.url, response->headers["location"]);
+        std::optional<std::string> target =
+            redirect_target(request.url, response->headers["location"]);
         if (!target)
             return {status, {}, "it redirects to another scheme, host or port, or to nowhere"};
         request.url = std::move(*target);

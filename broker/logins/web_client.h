@@ -1,8 +1,8 @@
 // WebClient sends occasional HTTP requests for a backend, such as those for an issuer's keys.
 #pragma once
 
-#include "broker/logins/tls_context.h"
 #include "broker/logins/worker_pool.h"
+#include "cluster/outbound/client_tls.h"
 
 #include <optional>
 #include <string>
@@ -16,7 +16,7 @@ struct WebRequest {
     Milliseconds timeout{15'000};
     Milliseconds connect_timeout{15'000};
     std::size_t answer_bytes_max = std::size_t{1024} * 1024;
-    BackendTls tls = {};
+    ClientTls tls = {};
     /// If it is set, it supplies the authorities of `tls`, which each connection would load again.
     std::shared_ptr<SharedTlsContext> authorities = nullptr;
 };

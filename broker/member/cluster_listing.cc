@@ -123,6 +123,7 @@ json::object cluster_listing(
             {"cluster_id", cluster->cluster_id},
             {"leader", cluster->leader},
             {"removed", cluster->removed},
+            {"discovery_error", cluster->discovery_error},
             {"members", nodes_json(*cluster)}};
     return out;
 }

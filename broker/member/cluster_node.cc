@@ -8,6 +8,7 @@
 #include "broker/node/standalone.h"
 #include "cluster/discovery/node_name.h"
 #include "cluster/node/start_number.h"
+#include "protocol/base/text.h"
 #include "storage/named_thread.h"
 
 #include <unistd.h>
@@ -38,6 +39,13 @@ std::string host_name() {
     std::array<char, 256> name{};
     if (::gethostname(name.data(), name.size() - 1) != 0) return "localhost";
     return name.data();
+}
+
+/// Returns nothing if the listener accepts connections at every address.
+std::optional<std::string> bound_host(const Listener& listener) {
+    const std::string& name = listener.name();
+    const std::string host(trimmed(std::string_view(name).substr(0, name.rfind(':')), "[]"));
+    return host == "::" || host == "0.0.0.0" ? std::nullopt : std::optional(host);
 }
 
 std::string cluster_name_of(const Config& config) {
@@ -188,10 +196,7 @@ Result<void> ClusterServer::Node::bind(const std::string& wanted) {
 
 cluster::Peer ClusterServer::Node::identity(const cluster::NodeState& state) const {
     cluster::Peer out{state.id, config_.node_name, {}, listener_->port(), state.starts};
-    const std::string bound = listener_->name().substr(0, listener_->name().rfind(':'));
-    const bool wildcard = bound == "[::]" || bound == "0.0.0.0";
-    out.host = wildcard ? host_name() : bound;
-    if (out.host.starts_with('[')) out.host = out.host.substr(1, out.host.size() - 2);
+    out.host = bound_host(*listener_).value_or(host_name());
     if (const auto told = discovery::parse_host_port(value_of(config_, "cluster.advertise"))) {
         out.host = told->host;
         if (told->port != 0) out.port = told->port;
@@ -216,6 +221,7 @@ Result<void> ClusterServer::Node::make_formation(cluster::NodeState state) {
         static_cast<std::uint64_t>(settings->integer("discovery_retry_interval"));
     options.list_interval_max_ms = std::max(options.list_interval_max_ms, options.list_interval_ms);
     options.alone = !has_discovery(config_) && options.size_hint < 2;
+    HostLookup look_up = resolve_host;
     if (!options.alone) {
         const cluster::Peer& self = options.self;
         auto mechanism = discovery::make_discovery(
@@ -226,6 +232,10 @@ Result<void> ClusterServer::Node::make_formation(cluster::NodeState state) {
              clock_,
              discovery_random_});
         if (mechanism.has_error()) return std::move(mechanism).error();
+        if ((*mechanism)->lists_own_address() && !bound_host(*listener_) &&
+            value_of(config_, "cluster.advertise").empty())
+            options.self.host.clear();
+        look_up = (*mechanism)->host_lookup();
         make_cleanup((*mechanism)->reports_all_nodes(), *settings);
         discovery_ = std::make_unique<DiscoveryThread>(
             std::move(*mechanism),
@@ -237,31 +247,52 @@ Result<void> ClusterServer::Node::make_formation(cluster::NodeState state) {
             log_);
         options.marks = discovery_->keeps_marks();
     }
-    log_.log(
-        LogLevel::info,
-        "cluster: this node is {} ({}), address {}, start {}",
-        options.self.name,
-        to_text(state.id),
-        host_and_port(options.self.host, options.self.port),
-        state.starts);
+    resolver_.emplace(loop_, std::move(look_up));
     status_.self = options.self.name;
     alone_ = options.alone;
     nodes_wanted_ = options.size_hint;
     proposals_.emplace(state.id, state.starts);
     formation_ = std::make_unique<cluster::Formation>(options, std::move(state), random_);
+    log_identity();
     return {};
+}
+
+void ClusterServer::Node::log_identity() {
+    const cluster::Peer& self = formation_->self();
+    log_.log(
+        LogLevel::info,
+        "cluster: this node is {} ({}), address {}, start {}",
+        self.name,
+        to_text(self.id),
+        self.host.empty() ? "from discovery" : host_and_port(self.host, self.port),
+        self.starts);
 }
 
 void ClusterServer::Node::on_listed(
     const discovery::DiscoveryResult<DiscoveryThread::Listing>& result) {
-    if (result.has_value()) {
+    if (result.has_value() && !formation_->has_address() && result->peers.self) {
+        formation_->set_address(result->peers.self->host, result->peers.self->port);
+        log_identity();
+        begin();
+    }
+    if (result.has_error()) {
+        formation_->list_failed(now_ms(), result.error());
+    } else if (!formation_->has_address()) {
+        formation_->list_failed(now_ms(), discovery::transient("it lists no address of this node"));
+    } else {
         std::optional<cluster::ClusterMark> mark;
         if (result->mark) mark = cluster::ClusterMark::parse(*result->mark);
         formation_->listed(now_ms(), result->peers, std::move(mark));
-    } else {
-        formation_->list_failed(now_ms(), result.error());
     }
+    publish_status();
     serve();
+}
+
+void ClusterServer::Node::await_address() {
+    formation_->tick(now_ms());
+    serve_formation();
+    const Milliseconds due(static_cast<std::int64_t>(formation_->deadline_ms()));
+    timer_.arm_at_latest(due, clock_.now().monotonic);
 }
 
 ClusterNode ClusterServer::Node::node() const {
@@ -278,13 +309,13 @@ void ClusterServer::Node::start(ClusterHooks hooks, FatalHandler on_fatal) {
     removed_ = formation_->state().removed;
     idle_ = removed_ || (hooks_.idle && !formation_->state().cluster);
     if (discovery_) discovery_->start();
-    resolver_.emplace(loop_);
     loop_.post([this] { begin(); });
     thread_ = named_thread(
         "cluster", [this] { run_guarded(loop_, [this](Error error) { fail(error); }); });
 }
 
 void ClusterServer::Node::begin() {
+    if (!formation_->has_address() && !removed_) return serve();
     listener_->start([this](int fd) { transport_->adopt(fd); });
     if (!has_log_) write_blank_log(false);
     if (removed_) return on_removed();
@@ -349,6 +380,7 @@ void ClusterServer::Node::on_formation_frame(std::uint64_t link, ByteView payloa
 }
 
 void ClusterServer::Node::serve() {
+    if (!formation_->has_address() && !removed_ && !failed_) return await_address();
     if (serving_ || failed_ || idle_ || awaits_probe() || !has_log_) return;
     serving_ = true;
     formation_->tick(now_ms());
@@ -427,6 +459,7 @@ void ClusterServer::Node::publish_status() {
     out.self_id = to_text(state.id);
     out.listener = listener_->name();
     out.removed = state.removed;
+    out.discovery_error = formation_->discovery_error();
     out.nodes_wanted = nodes_wanted_;
     if (state.cluster && membership_) out.cluster_id = to_text(state.cluster->cluster);
     if (membership_) {

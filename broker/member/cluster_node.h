@@ -80,6 +80,9 @@ private:
     Result<void> make_formation(cluster::NodeState state);
     cluster::Peer identity(const cluster::NodeState& state) const;
     void begin();
+    void log_identity();
+    /// Asks discovery for the address of this node, which does nothing else until it has one.
+    void await_address();
     void on_listed(const discovery::DiscoveryResult<DiscoveryThread::Listing>& result);
     void on_frame(std::uint64_t link, cluster::LinkFrame frame);
     void on_formation_frame(std::uint64_t link, ByteView payload);

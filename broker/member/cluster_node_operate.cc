@@ -60,7 +60,7 @@ void ClusterServer::Node::make_cleanup(bool lists_all, const discovery::Settings
 void ClusterServer::Node::begin_formation() {
     if (removed_ || failed_) return;
     idle_ = false;
-    if (!std::exchange(begun_, true)) {
+    if (formation_->has_address() && !std::exchange(begun_, true)) {
         formation_->start(now_ms());
         probe_previous_address();
     }

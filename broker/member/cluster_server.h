@@ -51,6 +51,8 @@ struct ClusterStatus {
     bool removed = false;
     /// The cluster's log contradicts the definitions that this node has applied.
     bool has_diverged = false;
+    /// This says why the last request for peers has failed, and is empty if it has not.
+    std::string discovery_error;
 };
 
 /// How what was asked of a cluster ended.

@@ -135,7 +135,7 @@ DiscoveryResult<DiscoveryThread::Listing> DiscoveryThread::list_once() {
     DiscoveryResult<std::optional<std::string>> mark = mechanism_->read_mark();
     if (mark.has_value())
         out.mark = *std::move(mark);
-    else if (mark.error().failure != discovery::Failure::permanent)
+    else if (!mark.error().is_denied())
         return std::move(mark).error();
     // Without the right to read it there is none; founding a cluster says so.
     return out;

@@ -12,6 +12,7 @@ leveret_library(leveret_net
         lanes/connection_driver.cc
         lanes/core_thread.cc
         lanes/lane.cc
+        io/dial.cc
         io/event_loop.cc
         io/log_limit.cc
         io/name_resolver.cc
@@ -30,5 +31,5 @@ leveret_library(leveret_net
         tls/tls_names.cc
         tls/tls_settings.cc
         tls/tls_stream.cc
-    LIBRARIES leveret_proxy leveret_core leveret_session leveret_transport leveret_storage leveret_config OpenSSL::SSL Threads::Threads)
+    LIBRARIES leveret_proxy leveret_core leveret_session leveret_transport leveret_storage leveret_config leveret_outbound OpenSSL::SSL Threads::Threads)
 set_source_files_properties(io/event_loop.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

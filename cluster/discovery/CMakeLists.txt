@@ -3,9 +3,9 @@ leveret_library(leveret_discovery COLD
     SOURCES
         autocluster.cc
         aws.cc
-        aws_fault.cc
         aws_hostname.cc
         aws_identity.cc
+        aws_profile.cc
         aws_region.cc
         classic_config.cc
         consul.cc
@@ -26,7 +26,7 @@ leveret_library(leveret_discovery COLD
         registration.cc
         registry.cc
         settings.cc
-    LIBRARIES leveret_protocol Boost::json OpenSSL::Crypto ${CMAKE_DL_LIBS})
+    LIBRARIES leveret_outbound Boost::json OpenSSL::Crypto ${CMAKE_DL_LIBS})
 leveret_optional(leveret_discovery DISCOVERY
     "^(aws|consul|curl|dcos|dns|etcd|http_client|kubernetes|marathon)")
 if(NOT LEVERET_DISCOVERY)

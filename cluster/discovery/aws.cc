@@ -1,10 +1,10 @@
 // aws: the candidates are the EC2 instances with certain tags, or those of this instance's autoscaling group.
-#include "cluster/discovery/aws_fault.h"
 #include "cluster/discovery/aws_hostname.h"
 #include "cluster/discovery/aws_identity.h"
 #include "cluster/discovery/node_name.h"
 #include "cluster/discovery/redaction.h"
 #include "cluster/discovery/registry.h"
+#include "cluster/outbound/url.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -42,15 +42,38 @@ constexpr SettingSpec kAwsSettings[] = {
     {.name = "endpoint.sts", .environment = "AWS_ENDPOINT_URL_STS"},
 };
 
-/// Sorted by name, as the signature wants them.
-using Parameters = std::map<std::string, std::string>;
+/// Auto Scaling accepts this many IDs in one request.
+constexpr std::size_t kInstanceIdsMax = 50;
 
-struct Service {
-    std::string_view name;
-    std::string_view version;
-};
-constexpr Service kEc2{"ec2", "2015-10-01"};
-constexpr Service kAutoscaling{"autoscaling", "2011-01-01"};
+constexpr AwsService kEc2{"ec2", "2016-11-15"};
+constexpr AwsService kAutoscaling{"autoscaling", "2011-01-01"};
+
+/// An autoscaling group also lists instances that are warm, on standby, or leaving.
+bool is_node(const pugi::xml_node& instance) {
+    const std::string_view state = instance.child_value("LifecycleState");
+    return state == "InService" || state.starts_with("Pending");
+}
+
+/// DesiredCapacity counts weights, processors or memory if the group says so. Returns nothing if
+/// the capacity cannot be converted to a number of instances.
+std::optional<std::uint32_t> instances_wanted(const pugi::xml_node& group) {
+    const std::string_view unit = group.child_value("DesiredCapacityType");
+    const unsigned usual_weight = unit.empty() || unit == "units" ? 1 : 0;
+    std::uint32_t count = 0;
+    std::uint64_t capacity = 0;
+    std::uint64_t weight_max = usual_weight;
+    for (const pugi::xml_node one : group.child("Instances").children("member")) {
+        if (!is_node(one)) continue;
+        const std::uint64_t weight = one.child("WeightedCapacity").text().as_uint(usual_weight);
+        ++count;
+        capacity += weight;
+        weight_max = std::max(weight_max, weight);
+    }
+    const std::uint64_t desired = group.child("DesiredCapacity").text().as_uint();
+    if (weight_max == 0 || desired == 0) return std::nullopt;
+    const std::uint64_t missing = desired - std::min(desired, capacity);
+    return count + static_cast<std::uint32_t>((missing + weight_max - 1) / weight_max);
+}
 
 class Aws final : public PeerDiscovery {
 public:
@@ -80,44 +103,11 @@ public:
     void cancel() override { http_.cancel(); }
 
 private:
-    /// A signed request; the answer's root element is `Action`Response.
-    DiscoveryResult<void> ask(
-        Service service, const std::string& action, Parameters parameters,
-        pugi::xml_document& answer) {
-        DiscoveryResult<std::string> base = identity_.endpoint(service.name);
-        if (base.has_error()) return std::move(base).error();
-        DiscoveryResult<std::string> region = identity_.region();
-        if (region.has_error()) return std::move(region).error();
-        DiscoveryResult<AwsKeys> keys = identity_.keys();
-        if (keys.has_error()) return std::move(keys).error();
-        parameters["Action"] = action;
-        parameters["Version"] = service.version;
-        HttpRequest request{.url = *base + "/"};
-        char separator = '?';
-        for (const auto& [name, value] : parameters) {
-            request.url += fmt::format("{}{}={}", separator, url_escaped(name), url_escaped(value));
-            separator = '&';
-        }
-        request.aws =
-            AwsSigning{*region, std::string{service.name}, keys->access_key_id, keys->secret_key};
-        if (!keys->session_token.empty())
-            request.headers.emplace_back("X-Amz-Security-Token", keys->session_token);
-        DiscoveryResult<HttpResponse> response = http_.perform(request);
-        if (response.has_error()) return std::move(response).error();
-        const std::string what = fmt::format("aws: {}", action);
-        if (!response->ok()) {
-            // There may be newer ones by now.
-            identity_.forget_keys();
-            return aws_fault(what, *response);
-        }
-        answer.load_buffer(response->body.data(), response->body.size());
-        if (!answer.child((action + "Response").c_str())) return nonsense(what, *response);
-        return {};
-    }
-
-    DiscoveryResult<PeerList> list_instances(const std::vector<std::string>& ids) {
-        Parameters parameters;
-        unsigned filter = 0;
+    /// Calls `each` with every instance that has the configured tags and states, and that matches
+    /// `parameters`. Those may hold the filter number 1.
+    DiscoveryResult<void> describe_instances(
+        StringMap parameters, const std::function<void(const pugi::xml_node&)>& each) {
+        unsigned filter = parameters.contains("Filter.1.Name") ? 1 : 0;
         for (const auto& [key, value] : settings_.map("instance_tags")) {
             parameters[fmt::format("Filter.{}.Name", ++filter)] = "tag:" + key;
             parameters[fmt::format("Filter.{}.Value.1", filter)] = value;
@@ -127,21 +117,26 @@ private:
         parameters[fmt::format("Filter.{}.Name", ++filter)] = "instance-state-name";
         for (std::size_t i = 0; i < states.size(); ++i)
             parameters[fmt::format("Filter.{}.Value.{}", filter, i + 1)] = states[i];
-        for (std::size_t i = 0; i < ids.size(); ++i)
-            parameters[fmt::format("InstanceId.{}", i + 1)] = ids[i];
-        PeerList out;
         for (unsigned page = 0; page < kPagesMax; ++page) {
             pugi::xml_document document;
-            DiscoveryResult<void> asked = ask(kEc2, "DescribeInstances", parameters, document);
-            if (asked.has_error()) return std::move(asked).error();
-            const pugi::xml_node root = document.child("DescribeInstancesResponse");
-            for (const pugi::xml_node set : root.child("reservationSet").children("item"))
+            const auto root = identity_.call(kEc2, "DescribeInstances", parameters, document);
+            if (root.has_error()) return root.error();
+            for (const pugi::xml_node set : root->child("reservationSet").children("item"))
                 for (const pugi::xml_node one : set.child("instancesSet").children("item"))
-                    add(one, out);
-            const std::string next = root.child_value("nextToken");
+                    each(one);
+            const std::string next = root->child_value("nextToken");
             if (next.empty()) break;
             parameters["NextToken"] = next;
         }
+        return {};
+    }
+
+    DiscoveryResult<PeerList> list_instances(const std::vector<std::string>& ids) {
+        StringMap parameters;
+        for (std::size_t i = 0; i < ids.size(); ++i)
+            parameters[fmt::format("InstanceId.{}", i + 1)] = ids[i];
+        PeerList out;
+        LVT_TRY(describe_instances(parameters, [&](const pugi::xml_node& one) { add(one, out); }));
         std::ranges::sort(out.candidates, {}, &Candidate::host);
         return out;
     }
@@ -164,64 +159,72 @@ private:
                 settings_.key("hostname_path"));
     }
 
+    /// Returns the element whose members are those of the instances that are in a group.
+    DiscoveryResult<pugi::xml_node> describe_members(
+        std::span<const std::string> ids, pugi::xml_document& document) {
+        StringMap parameters;
+        for (std::size_t i = 0; i < ids.size(); ++i)
+            parameters[fmt::format("InstanceIds.member.{}", i + 1)] = ids[i];
+        const auto root =
+            identity_.call(kAutoscaling, "DescribeAutoScalingInstances", parameters, document);
+        if (root.has_error()) return root;
+        return root->child("DescribeAutoScalingInstancesResult").child("AutoScalingInstances");
+    }
+
     DiscoveryResult<PeerList> list_group() {
-        DiscoveryResult<std::string> self = identity_.instance_id();
-        if (self.has_error()) return std::move(self).error();
-        std::map<std::string, std::string> group_of;  // by instance
-        Parameters parameters;
-        for (unsigned page = 0; page < kPagesMax; ++page) {
-            pugi::xml_document document;
-            DiscoveryResult<void> asked =
-                ask(kAutoscaling, "DescribeAutoScalingInstances", parameters, document);
-            if (asked.has_error()) return std::move(asked).error();
-            const pugi::xml_node result = document.child("DescribeAutoScalingInstancesResponse")
-                                              .child("DescribeAutoScalingInstancesResult");
-            for (const pugi::xml_node one : result.child("AutoScalingInstances").children("member"))
-                group_of[one.child_value("InstanceId")] = one.child_value("AutoScalingGroupName");
-            const std::string next = result.child_value("NextToken");
-            if (next.empty()) break;
-            parameters["NextToken"] = next;
-        }
-        const auto mine = group_of.find(*self);
-        if (mine == group_of.end()) {
-            log_.log(
-                LogLevel::warning,
-                "peer discovery: aws: instance {} is in no autoscaling group",
-                *self);
-            return PeerList{};
-        }
+        const DiscoveryResult<std::string> self = identity_.instance_id();
+        if (self.has_error()) return self.error();
+        pugi::xml_document document;
+        const auto members = describe_members({&*self, 1}, document);
+        if (members.has_error()) return members.error();
+        const pugi::xml_node own = members->find_child(
+            [&](const pugi::xml_node& one) { return one.child_value("InstanceId") == *self; });
+        if (!own)
+            return transient(fmt::format("aws: instance {} is in no autoscaling group", *self));
+        if (!is_node(own))
+            return transient(fmt::format(
+                "aws: instance {} is {} in its group", *self, own.child_value("LifecycleState")));
+        const std::string name = own.child_value("AutoScalingGroupName");
+        const auto root = identity_.call(
+            kAutoscaling,
+            "DescribeAutoScalingGroups",
+            {{"AutoScalingGroupNames.member.1", name}},
+            document);
+        if (root.has_error() && root.error().is_denied()) return list_group_by_tag(name);
+        if (root.has_error()) return root.error();
+        const pugi::xml_node group = root->child("DescribeAutoScalingGroupsResult")
+                                         .child("AutoScalingGroups")
+                                         .child("member");
         std::vector<std::string> ids;
-        for (const auto& [id, group] : group_of)
-            if (group == mine->second) ids.push_back(id);
+        add_nodes(group.child("Instances"), ids);
+        if (ids.empty()) return transient(fmt::format("aws: group {} has no instance yet", name));
         DiscoveryResult<PeerList> out = list_instances(ids);
-        if (out.has_error()) return out;
-        DiscoveryResult<std::optional<std::uint32_t>> size = group_size(mine->second);
-        if (size.has_error()) return std::move(size).error();
-        out->expected_size = *size;
+        if (out.has_value()) out->expected_size = instances_wanted(group);
         return out;
     }
 
-    /// A size is welcome; a role that may not ask for it (RabbitMQ needs no such right) is no error.
-    DiscoveryResult<std::optional<std::uint32_t>> group_size(const std::string& group) {
-        pugi::xml_document document;
-        DiscoveryResult<void> asked =
-            ask(kAutoscaling,
-                "DescribeAutoScalingGroups",
-                {{"AutoScalingGroupNames.member.1", group}},
-                document);
-        if (asked.has_error()) {
-            if (asked.error().failure != Failure::permanent) return std::move(asked).error();
-            log_.log(LogLevel::info, "peer discovery: no size: {}", asked.error().message);
-            return std::optional<std::uint32_t>{};
+    /// A role that was made for RabbitMQ may not describe groups. The list then has no size.
+    DiscoveryResult<PeerList> list_group_by_tag(const std::string& name) {
+        std::vector<std::string> tagged;
+        LVT_TRY(describe_instances(
+            {{"Filter.1.Name", "tag:aws:autoscaling:groupName"}, {"Filter.1.Value.1", name}},
+            [&](const pugi::xml_node& one) {
+                tagged.emplace_back(one.child_value("instanceId"));
+            }));
+        std::vector<std::string> ids;
+        for (std::size_t at = 0; at < tagged.size(); at += kInstanceIdsMax) {
+            pugi::xml_document document;
+            const std::size_t count = std::min(kInstanceIdsMax, tagged.size() - at);
+            const auto members = describe_members({&tagged[at], count}, document);
+            if (members.has_error()) return members.error();
+            add_nodes(*members, ids);
         }
-        const unsigned size = document.child("DescribeAutoScalingGroupsResponse")
-                                  .child("DescribeAutoScalingGroupsResult")
-                                  .child("AutoScalingGroups")
-                                  .child("member")
-                                  .child("DesiredCapacity")
-                                  .text()
-                                  .as_uint();
-        return size == 0 ? std::nullopt : std::optional<std::uint32_t>{size};
+        return ids.empty() ? PeerList{} : list_instances(ids);
+    }
+
+    static void add_nodes(const pugi::xml_node& members, std::vector<std::string>& ids) {
+        for (const pugi::xml_node one : members.children("member"))
+            if (is_node(one)) ids.emplace_back(one.child_value("InstanceId"));
     }
 
     const Self self_;
@@ -248,7 +251,7 @@ Result<std::unique_ptr<PeerDiscovery>> make_aws(Context context) {
     }
     for (const char* name : {"endpoint.ec2", "endpoint.autoscaling", "endpoint.sts"}) {
         const std::string text = settings.text(name);
-        if (!text.empty() && !text.starts_with("http://") && !text.starts_with("https://"))
+        if (!text.empty() && !is_web_url(text))
             return Error{
                 ErrorKind::invalid,
                 fmt::format(
@@ -261,9 +264,9 @@ Result<std::unique_ptr<PeerDiscovery>> make_aws(Context context) {
     if (settings.boolean("use_private_ip"))
         for (std::vector<std::string>& path : paths)
             if (path == std::vector<std::string>{"privateDnsName"}) path = {"privateIpAddress"};
-    TlsOptions tls;
+    ClientTls tls;
     const auto bundle = context.environment.find("AWS_CA_BUNDLE");
-    if (bundle != context.environment.end()) tls.ca_file = bundle->second;
+    if (bundle != context.environment.end()) tls.cacertfile = bundle->second;
     HttpOptions http = http_options(context.formation, std::move(tls));
     return std::make_unique<Aws>(std::move(context), std::move(http), std::move(paths));
 }

@@ -1,9 +1,9 @@
 #include "cluster/discovery/aws_identity.h"
 
-#include "cluster/discovery/aws_fault.h"
 #include "cluster/discovery/aws_region.h"
 #include "cluster/discovery/json_access.h"
 #include "cluster/discovery/node_name.h"
+#include "cluster/outbound/url.h"
 #include "protocol/base/text.h"
 
 #include <fmt/format.h>
@@ -11,8 +11,6 @@
 
 #include <algorithm>
 #include <ctime>
-#include <fstream>
-#include <iterator>
 
 namespace lvt::discovery {
 namespace {
@@ -23,18 +21,16 @@ constexpr Milliseconds kRenewBefore{5 * 60 * 1000};
 constexpr Milliseconds kMetadataTimeout{2250};
 constexpr int kMetadataTokenSeconds = 60;
 
-std::string content(const std::string& path) {
-    std::ifstream file{path};
-    std::string text{std::istreambuf_iterator<char>{file}, {}};
-    while (!text.empty() && (text.back() == '\n' || text.back() == '\r')) text.pop_back();
-    return text;
-}
+/// A longer chain of profiles is taken for a loop.
+constexpr int kSourceProfilesMax = 10;
+constexpr AwsService kSts{"sts", "2011-06-15"};
 
-std::optional<AwsKeys> keys_of(const json::value& body) {
+std::optional<AwsKeys> keys_of(std::string text, std::string_view token_name = "Token") {
+    const json::value body = HttpResponse{200, std::move(text), {}}.json().value_or(nullptr);
     AwsKeys out{
         string_field(body, "AccessKeyId"),
         string_field(body, "SecretAccessKey"),
-        string_field(body, "Token"),
+        string_field(body, token_name),
         parse_aws_time(string_field(body, "Expiration"))};
     if (out.access_key_id.empty() || out.secret_key.empty()) return {};
     return out;
@@ -42,41 +38,15 @@ std::optional<AwsKeys> keys_of(const json::value& body) {
 
 /// A container's credentials are fetched over TLS, or from addresses that nobody else can have.
 bool may_be_asked_for_keys(std::string_view url) {
-    if (url.starts_with("https://")) return true;
-    static constexpr std::string_view kScheme = "http://";
-    if (!url.starts_with(kScheme)) return false;
-    url.remove_prefix(kScheme.size());
-    const std::optional<HostPort> address = parse_host_port(url.substr(0, url.find_first_of("/?")));
-    if (!address) return false;
-    const std::string& host = address->host;
+    const std::optional<Url> parts = parse_url(url);
+    if (!parts || parts->scheme != "http") return parts && parts->scheme == "https";
+    const std::string_view host = parts->host;
     return host == "localhost" || host == "::1" || host == "169.254.170.2" ||
            host == "169.254.170.23" || host == "fd00:ec2::23" ||
            (is_address(host) && host.starts_with("127."));
 }
 
 }  // namespace
-
-std::string aws_file_value(std::string_view text, std::string_view profile, std::string_view key) {
-    bool inside = false;
-    std::string out;
-    while (!text.empty()) {
-        const std::size_t end = std::min(text.find('\n'), text.size());
-        const std::string_view whole = text.substr(0, end);
-        const std::string_view line = trimmed(whole);
-        text.remove_prefix(std::min(end + 1, text.size()));
-        if (line.empty() || line.front() == '#' || line.front() == ';') continue;
-        if (line.front() == '[') {
-            const std::string_view name = trimmed(line.substr(1, line.find(']') - 1));
-            inside = name == profile || name == fmt::format("profile {}", profile);
-            continue;
-        }
-        const std::size_t equals = line.find('=');
-        const bool nested = whole.front() == ' ' || whole.front() == '\t';
-        if (!inside || nested || equals == std::string_view::npos) continue;
-        if (trimmed(line.substr(0, equals)) == key) out = trimmed(line.substr(equals + 1));
-    }
-    return out;
-}
 
 std::optional<Milliseconds> parse_aws_time(const std::string& text) {
     std::tm parts{};
@@ -104,21 +74,6 @@ std::string AwsIdentity::variable(const std::string& name) const {
     return found == environment_.end() ? std::string{} : found->second;
 }
 
-std::string AwsIdentity::profile_value(const std::string& key) const {
-    std::string profile = variable("AWS_PROFILE");
-    if (profile.empty()) profile = variable("AWS_DEFAULT_PROFILE");
-    if (profile.empty()) profile = "default";
-    const std::pair<const char*, const char*> files[] = {
-        {"AWS_CONFIG_FILE", "/.aws/config"}, {"AWS_SHARED_CREDENTIALS_FILE", "/.aws/credentials"}};
-    for (const auto& [name, place] : files) {
-        std::string path = variable(name);
-        if (path.empty()) path = variable("HOME") + place;
-        std::string value = aws_file_value(content(path), profile, key);
-        if (!value.empty()) return value;
-    }
-    return {};
-}
-
 std::optional<AwsKeys> AwsIdentity::keys_at_hand() const {
     AwsKeys out{settings_.text("access_key_id"), settings_.text("secret_key"), {}, {}};
     // Keys of the file stand alone; those of the environment may have a token with them.
@@ -128,71 +83,142 @@ std::optional<AwsKeys> AwsIdentity::keys_at_hand() const {
     return {};
 }
 
-DiscoveryResult<AwsKeys> AwsIdentity::keys() {
-    if (keys_ && (!keys_->end || *keys_->end - kRenewBefore > clock_.now().wall)) return *keys_;
-    keys_ = keys_at_hand();
-    if (keys_) return *keys_;
-    const auto keep = [this](DiscoveryResult<AwsKeys> found, std::string_view whose) {
-        if (found.has_error()) return found;
-        log_.log(LogLevel::info, "peer discovery: aws: has the keys of {}", whose);
-        keys_ = *found;
-        return found;
-    };
-    if (!variable("AWS_WEB_IDENTITY_TOKEN_FILE").empty() && !variable("AWS_ROLE_ARN").empty())
-        return keep(keys_of_web_identity(), "the web identity " + variable("AWS_ROLE_ARN"));
-    AwsKeys stored{
-        profile_value("aws_access_key_id"),
-        profile_value("aws_secret_access_key"),
-        profile_value("aws_session_token"),
-        {}};
-    if (!stored.access_key_id.empty() && !stored.secret_key.empty())
-        return keep(std::move(stored), "a profile");
-    if (!variable("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI").empty() ||
-        !variable("AWS_CONTAINER_CREDENTIALS_FULL_URI").empty())
-        return keep(keys_of_container(), "the container");
-    if (variable("AWS_EC2_METADATA_DISABLED") == "true")
-        return permanent(
-            "aws: no keys: neither settings, environment nor a profile has any, and the metadata "
-            "service is switched off");
-    return keep(keys_of_instance(), "the instance");
+DiscoveryResult<pugi::xml_node> AwsIdentity::call(
+    AwsService service, const std::string& action, const StringMap& parameters,
+    pugi::xml_document& answer) {
+    if (!keys_ || (keys_->end && *keys_->end - kRenewBefore <= clock_.now().wall)) {
+        DiscoveryResult<AwsKeys> found = find_keys();
+        if (found.has_error()) return std::move(found).error();
+        log_.log(LogLevel::debug, "peer discovery: aws: signs with {}", found->access_key_id);
+        keys_ = *std::move(found);
+    }
+    const auto root = call_with(&*keys_, service, action, parameters, answer);
+    // There may be newer ones by now.
+    if (root.has_error()) keys_.reset();
+    return root;
 }
 
-DiscoveryResult<AwsKeys> AwsIdentity::keys_of_web_identity() {
-    static constexpr std::string_view kWhat = "aws: keys of the web identity";
-    const std::string token = content(variable("AWS_WEB_IDENTITY_TOKEN_FILE"));
-    if (token.empty())
-        return permanent(fmt::format(
-            "{}: {} cannot be read or is empty", kWhat, variable("AWS_WEB_IDENTITY_TOKEN_FILE")));
-    DiscoveryResult<std::string> base = endpoint("sts");
-    if (base.has_error()) return std::move(base).error();
-    std::string session = variable("AWS_ROLE_SESSION_NAME");
-    if (session.empty()) session = "leveret";
-    const HttpRequest request{
+DiscoveryResult<pugi::xml_node> AwsIdentity::call_with(
+    const AwsKeys* keys, AwsService service, const std::string& action, const StringMap& parameters,
+    pugi::xml_document& answer) {
+    const DiscoveryResult<std::string> base = endpoint(service.name);
+    if (base.has_error()) return base.error();
+    HttpRequest request{
         .method = "POST",
         .url = *base + "/",
-        .headers = {{"Content-Type", "application/x-www-form-urlencoded"}},
-        .body = fmt::format(
-            "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&RoleArn={}&RoleSessionName={}"
-            "&WebIdentityToken={}",
-            url_escaped(variable("AWS_ROLE_ARN")),
-            url_escaped(session),
-            url_escaped(token)),
-        .secret_answer = true};
-    DiscoveryResult<HttpResponse> response = http_.perform(request);
-    if (response.has_error()) return std::move(response).error();
-    if (!response->ok()) return aws_fault(kWhat, *response);
+        .headers = {{"Content-Type", "application/x-www-form-urlencoded; charset=utf-8"}},
+        .body = fmt::format("Action={}&Version={}", action, service.version),
+        .secret_answer = service.name == kSts.name};
+    for (const auto& [name, value] : parameters)
+        request.body += fmt::format("&{}={}", url_escaped(name), url_escaped(value));
+    if (keys) {
+        const DiscoveryResult<std::string> where = region();
+        if (where.has_error()) return where.error();
+        request.aws = {*where, std::string{service.name}, keys->access_key_id, keys->secret_key};
+        if (!keys->session_token.empty())
+            request.headers.emplace_back("X-Amz-Security-Token", keys->session_token);
+    }
+    const DiscoveryResult<HttpResponse> response = http_.perform(request);
+    if (response.has_error()) return response.error();
+    const std::string what = fmt::format("aws: {}", action);
+    if (!response->ok()) return fault_of(what, *response);
+    answer.load_buffer(response->body.data(), response->body.size());
+    const pugi::xml_node root = answer.child((action + "Response").c_str());
+    if (!root) return nonsense(what, *response);
+    return root;
+}
+
+DiscoveryResult<AwsKeys> AwsIdentity::find_keys() {
+    if (std::optional<AwsKeys> given = keys_at_hand()) return *std::move(given);
+    const AwsProfiles profiles(environment_);
+    const bool has_role = !profiles.value(profiles.selected(), "role_arn").empty();
+    if (has_role && profiles.value(profiles.selected(), "web_identity_token_file").empty())
+        return keys_of_role(profiles, profiles.selected(), 0);
+    if (!variable("AWS_WEB_IDENTITY_TOKEN_FILE").empty() && !variable("AWS_ROLE_ARN").empty())
+        return keys_of_web_identity(
+            variable("AWS_WEB_IDENTITY_TOKEN_FILE"),
+            {{"RoleArn", variable("AWS_ROLE_ARN")},
+             {"RoleSessionName", variable("AWS_ROLE_SESSION_NAME")}});
+    if (has_role) return keys_of_role(profiles, profiles.selected(), 0);
+    if (auto stored = keys_of_profile(profiles, profiles.selected())) return *std::move(stored);
+    if (!variable("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI").empty() ||
+        !variable("AWS_CONTAINER_CREDENTIALS_FULL_URI").empty())
+        return keys_of_container();
+    return keys_of_instance();
+}
+
+std::optional<DiscoveryResult<AwsKeys>> AwsIdentity::keys_of_profile(
+    const AwsProfiles& profiles, const std::string& profile) {
+    const auto keys_in = [&](AwsProfiles::File file) -> std::optional<DiscoveryResult<AwsKeys>> {
+        AwsKeys out{
+            profiles.value_in(file, profile, "aws_access_key_id"),
+            profiles.value_in(file, profile, "aws_secret_access_key"),
+            profiles.value_in(file, profile, "aws_session_token"),
+            {}};
+        if (out.access_key_id.empty() || out.secret_key.empty()) return std::nullopt;
+        return out;
+    };
+    if (auto stored = keys_in(AwsProfiles::File::credentials)) return stored;
+    const std::string command = profiles.value(profile, "credential_process");
+    if (command.empty()) return keys_in(AwsProfiles::File::config);
+    const auto output = run_credential_process(command, [this] { return http_.cancelled(); });
+    if (output.has_error()) return output.error();
+    if (std::optional<AwsKeys> printed = keys_of(*output, "SessionToken")) return *printed;
+    return transient(fmt::format("aws: credential_process of profile {} prints no keys", profile));
+}
+
+DiscoveryResult<AwsKeys> AwsIdentity::keys_of_role(
+    const AwsProfiles& profiles, const std::string& profile, int depth) {
+    StringMap parameters{
+        {"RoleArn", profiles.value(profile, "role_arn")},
+        {"RoleSessionName", profiles.value(profile, "role_session_name")}};
+    if (const std::string file = profiles.value(profile, "web_identity_token_file"); !file.empty())
+        return keys_of_web_identity(file, std::move(parameters));
+    const DiscoveryResult<AwsKeys> source = keys_of_source(profiles, profile, depth);
+    if (source.has_error()) return source;
+    if (const std::string id = profiles.value(profile, "external_id"); !id.empty())
+        parameters["ExternalId"] = id;
+    return assume_role(&*source, "AssumeRole", std::move(parameters));
+}
+
+DiscoveryResult<AwsKeys> AwsIdentity::keys_of_source(
+    const AwsProfiles& profiles, const std::string& profile, int depth) {
+    const std::string kind = profiles.value(profile, "credential_source");
+    if (equal_ignoring_case(kind, "Ec2InstanceMetadata")) return keys_of_instance();
+    if (equal_ignoring_case(kind, "EcsContainer")) return keys_of_container();
+    const std::string source = profiles.value(profile, "source_profile");
+    if (!source.empty() && depth < kSourceProfilesMax) {
+        if (auto stored = keys_of_profile(profiles, source)) return *std::move(stored);
+        if (!profiles.value(source, "role_arn").empty())
+            return keys_of_role(profiles, source, depth + 1);
+    }
+    return permanent(fmt::format(
+        "aws: profile {} has a role_arn, but no source_profile or credential_source with keys",
+        profile));
+}
+
+DiscoveryResult<AwsKeys> AwsIdentity::keys_of_web_identity(
+    const std::string& token_file, StringMap parameters) {
+    if ((parameters["WebIdentityToken"] = aws_file_text(token_file)).empty())
+        return permanent(fmt::format(
+            "aws: keys of the web identity: {} cannot be read or is empty", token_file));
+    return assume_role(nullptr, "AssumeRoleWithWebIdentity", std::move(parameters));
+}
+
+DiscoveryResult<AwsKeys> AwsIdentity::assume_role(
+    const AwsKeys* keys, const std::string& action, StringMap parameters) {
+    if (parameters["RoleSessionName"].empty()) parameters["RoleSessionName"] = "leveret";
     pugi::xml_document document;
-    document.load_buffer(response->body.data(), response->body.size());
-    const pugi::xml_node found = document.child("AssumeRoleWithWebIdentityResponse")
-                                     .child("AssumeRoleWithWebIdentityResult")
-                                     .child("Credentials");
+    const auto root = call_with(keys, kSts, action, parameters, document);
+    if (root.has_error()) return root.error();
+    const pugi::xml_node found = root->child((action + "Result").c_str()).child("Credentials");
     AwsKeys out{
         found.child_value("AccessKeyId"),
         found.child_value("SecretAccessKey"),
         found.child_value("SessionToken"),
         parse_aws_time(found.child_value("Expiration"))};
     if (out.access_key_id.empty() || out.secret_key.empty())
-        return transient(fmt::format("{}: the response has none", kWhat));
+        return transient(fmt::format("aws: {}: the response has no keys", action));
     return out;
 }
 
@@ -210,26 +236,28 @@ DiscoveryResult<AwsKeys> AwsIdentity::keys_of_container() {
             kWhat));
     std::string token = variable("AWS_CONTAINER_AUTHORIZATION_TOKEN");
     if (const std::string path = variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"); !path.empty())
-        token = content(path);
+        token = aws_file_text(path);
     if (!token.empty()) request.headers.emplace_back("Authorization", token);
     DiscoveryResult<HttpResponse> response = http_.perform(request);
     if (response.has_error()) return std::move(response).error();
     if (!response->ok()) return fault_of(kWhat, *response);
-    const std::optional<json::value> body = response->json();
-    std::optional<AwsKeys> out = body ? keys_of(*body) : std::nullopt;
+    std::optional<AwsKeys> out = keys_of(response->body);
     if (!out) return transient(fmt::format("{}: the response has none", kWhat));
     return *std::move(out);
 }
 
 DiscoveryResult<AwsKeys> AwsIdentity::keys_of_instance() {
-    static constexpr std::string_view kPath = "/latest/meta-data/iam/security-credentials";
+    static constexpr std::string_view kPath = "/latest/meta-data/iam/security-credentials/";
+    if (variable("AWS_EC2_METADATA_DISABLED") == "true")
+        return permanent(
+            "aws: no keys: neither settings, environment nor a profile has any, and the metadata "
+            "service is switched off");
     DiscoveryResult<std::string> role = metadata(kPath);
     if (role.has_error()) return std::move(role).error();
     const std::string name = role->substr(0, role->find('\n'));
-    DiscoveryResult<std::string> text = metadata(fmt::format("{}/{}", kPath, name), true);
+    DiscoveryResult<std::string> text = metadata(fmt::format("{}{}", kPath, name), true);
     if (text.has_error()) return std::move(text).error();
-    const std::optional<json::value> body = HttpResponse{200, *text, {}}.json();
-    std::optional<AwsKeys> out = body ? keys_of(*body) : std::nullopt;
+    std::optional<AwsKeys> out = keys_of(*text);
     if (!out) return transient(fmt::format("aws: keys of role {}: the response has none", name));
     return *std::move(out);
 }
@@ -276,6 +304,7 @@ DiscoveryResult<std::string> AwsIdentity::metadata(std::string_view path, bool s
         request.headers.emplace_back("X-aws-ec2-metadata-token", metadata_token_);
     DiscoveryResult<HttpResponse> response = http_.perform(request);
     if (response.has_error()) return std::move(response).error();
+    if (response->status == 401) metadata_token_.clear();
     if (!response->ok()) return fault_of(fmt::format("aws: metadata service: {}", path), *response);
     if (response->body.empty())
         return transient(fmt::format("aws: metadata service: {}: nothing", path));
@@ -284,11 +313,12 @@ DiscoveryResult<std::string> AwsIdentity::metadata(std::string_view path, bool s
 
 DiscoveryResult<std::string> AwsIdentity::region() {
     if (!region_.empty()) return region_;
+    const AwsProfiles profiles(environment_);
     for (const std::string& said :
          {settings_.text("region"),
           variable("AWS_REGION"),
           variable("AWS_DEFAULT_REGION"),
-          profile_value("region")}) {
+          profiles.value(profiles.selected(), "region")}) {
         if (said.empty()) continue;
         region_ = said;
         return region_;
@@ -303,7 +333,7 @@ DiscoveryResult<std::string> AwsIdentity::region() {
 
 DiscoveryResult<std::string> AwsIdentity::region_of_instance() {
     DiscoveryResult<std::string> region = metadata("/latest/meta-data/placement/region");
-    if (region.has_value() || region.error().failure != Failure::permanent) return region;
+    if (region.has_value() || region.error().status != 404) return region;
     // What stands in for the metadata service may not have it.
     DiscoveryResult<std::string> zone = metadata("/latest/meta-data/placement/availability-zone");
     if (zone.has_error()) return zone;
@@ -321,7 +351,7 @@ DiscoveryResult<std::string> AwsIdentity::domain() {
     if (variable("AWS_EC2_METADATA_DISABLED") != "true")
         found = metadata("/latest/meta-data/services/domain");
     if (found.has_error()) {
-        if (found.error().failure != Failure::permanent) return found;
+        if (found.error().status != 404) return found;
         found = std::string{"amazonaws.com"};
     }
     domain_ = *found;

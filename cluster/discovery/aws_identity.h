@@ -1,12 +1,15 @@
 // AwsIdentity: who this node is for AWS: its keys, its region, its instance. One thread.
 //
-// Keys come from the first of: the settings, the environment, a web identity (AWS_ROLE_ARN and AWS_WEB_IDENTITY_TOKEN_FILE), the profile in
-// AWS_CONFIG_FILE (~/.aws/config) and AWS_SHARED_CREDENTIALS_FILE (~/.aws/credentials), the container's credentials service, the instance's metadata
-// service (version 2, and 1 where there is no token to be had). Keys that end are fetched anew five minutes before.
+// Keys come from the first of these, as in botocore: the settings, the environment, the profile's
+// role, a web identity, the profile's keys or process, the container, and the instance. Keys that
+// end are fetched again five minutes before.
 #pragma once
 
+#include "cluster/discovery/aws_profile.h"
 #include "cluster/discovery/http_client.h"
 #include "cluster/discovery/registry.h"
+
+#include <pugixml.hpp>
 
 #include <optional>
 #include <string>
@@ -21,28 +24,47 @@ struct AwsKeys {
     std::optional<Milliseconds> end;
 };
 
+struct AwsService {
+    std::string_view name;
+    std::string_view version;
+};
+
 class AwsIdentity {
 public:
     /// `http` outlives it.
     AwsIdentity(const Context& context, HttpClient& http);
 
-    /// Permanent: nobody has any. Transient: who could have them does not answer.
-    [[nodiscard]] DiscoveryResult<AwsKeys> keys();
-    /// AWS refused them, or something else.
-    void forget_keys() { keys_.reset(); }
-    [[nodiscard]] DiscoveryResult<std::string> region();
+    /// Sends a signed request, and returns the element `action`Response of `answer`.
+    [[nodiscard]] DiscoveryResult<pugi::xml_node> call(
+        AwsService service, const std::string& action, const StringMap& parameters,
+        pugi::xml_document& answer);
     [[nodiscard]] DiscoveryResult<std::string> instance_id();
 
+private:
+    /// The request is not signed if `keys` is null.
+    [[nodiscard]] DiscoveryResult<pugi::xml_node> call_with(
+        const AwsKeys* keys, AwsService service, const std::string& action,
+        const StringMap& parameters, pugi::xml_document& answer);
+    [[nodiscard]] DiscoveryResult<AwsKeys> find_keys();
+    [[nodiscard]] DiscoveryResult<std::string> region();
     /// "https://ec2.us-west-2.amazonaws.com", or what settings or environment say instead.
     [[nodiscard]] DiscoveryResult<std::string> endpoint(std::string_view service);
-
-private:
     [[nodiscard]] DiscoveryResult<std::string> region_of_instance();
     [[nodiscard]] DiscoveryResult<std::string> domain();
     [[nodiscard]] std::string variable(const std::string& name) const;
-    [[nodiscard]] std::string profile_value(const std::string& key) const;
     [[nodiscard]] std::optional<AwsKeys> keys_at_hand() const;
-    [[nodiscard]] DiscoveryResult<AwsKeys> keys_of_web_identity();
+    /// Returns nothing if the profile has neither keys nor a process for them.
+    [[nodiscard]] std::optional<DiscoveryResult<AwsKeys>> keys_of_profile(
+        const AwsProfiles& profiles, const std::string& profile);
+    /// `depth` counts the profiles that have named this one as their source.
+    [[nodiscard]] DiscoveryResult<AwsKeys> keys_of_role(
+        const AwsProfiles& profiles, const std::string& profile, int depth);
+    [[nodiscard]] DiscoveryResult<AwsKeys> keys_of_source(
+        const AwsProfiles& profiles, const std::string& profile, int depth);
+    [[nodiscard]] DiscoveryResult<AwsKeys> keys_of_web_identity(
+        const std::string& token_file, StringMap parameters);
+    [[nodiscard]] DiscoveryResult<AwsKeys> assume_role(
+        const AwsKeys* keys, const std::string& action, StringMap parameters);
     [[nodiscard]] DiscoveryResult<AwsKeys> keys_of_container();
     [[nodiscard]] DiscoveryResult<AwsKeys> keys_of_instance();
     [[nodiscard]] DiscoveryResult<std::string> metadata(std::string_view path, bool secret = false);
@@ -61,10 +83,6 @@ private:
     std::string metadata_token_;
     Milliseconds metadata_token_end_{0};  // wall
 };
-
-/// The value of `key` in section `[profile]` or `[profile PROFILE]` of an AWS file; empty: it is not there. Nested lines are passed over.
-[[nodiscard]] std::string aws_file_value(
-    std::string_view text, std::string_view profile, std::string_view key);
 
 /// "2026-11-21T12:00:00Z" since 1970; nothing: it is none.
 [[nodiscard]] std::optional<Milliseconds> parse_aws_time(const std::string& text);

@@ -321,7 +321,7 @@ Result<std::string> service_address(const Context& context) {
 }
 
 Result<std::unique_ptr<PeerDiscovery>> make_consul(Context context) {
-    Result<TlsOptions> tls = tls_options(context.tls);
+    Result<ClientTls> tls = tls_options(context.tls);
     if (tls.has_error()) return std::move(tls).error();
     Result<std::string> address = service_address(context);
     if (address.has_error()) return std::move(address).error();

@@ -1,9 +1,9 @@
 #include "cluster/discovery/consul_client.h"
 
 #include "cluster/discovery/json_access.h"
+#include "cluster/outbound/address.h"
 #include "protocol/base/base64.h"
 
-#include <arpa/inet.h>
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 #include <ifaddrs.h>
@@ -35,15 +35,6 @@ std::string escaped_key(std::string_view key) {
 
 }  // namespace
 
-bool AclGrace::tolerates(int status, Milliseconds now) {
-    if (status != 403) {
-        forbidden_since_.reset();
-        return false;
-    }
-    if (!forbidden_since_) forbidden_since_ = now;
-    return now - *forbidden_since_ < kDuration;
-}
-
 ConsulClient::ConsulClient(
     ConsulOptions options, HttpOptions http, LogSink& log, const Clock& clock)
     : options_(std::move(options)), http_(std::move(http), log), log_(log), clock_(clock) {}
@@ -58,17 +49,6 @@ DiscoveryResult<HttpResponse> ConsulClient::ask(std::string_view what, HttpReque
     DiscoveryResult<HttpResponse> response = http_.perform(request);
     if (response.has_error() || response->ok()) return response;
     return fault_of(fmt::format("consul: {}", what), *response);
-}
-
-DiscoveryResult<HttpResponse> ConsulClient::ask_with_grace(
-    std::string_view what, const HttpRequest& request) {
-    DiscoveryResult<HttpResponse> response = http_.perform(request);
-    const bool retry =
-        acl_grace_.tolerates(response.has_value() ? response->status : 0, clock_.now().monotonic);
-    if (response.has_error() || response->ok()) return response;
-    DiscoveryError error = fault_of(fmt::format("consul: {}", what), *response);
-    if (retry) error.failure = Failure::transient;
-    return error;
 }
 
 DiscoveryResult<json::value> ConsulClient::ask_json(std::string_view what, HttpRequest request) {
@@ -89,7 +69,7 @@ DiscoveryResult<json::value> ConsulClient::services(
     }
     if (!tag.empty()) path += fmt::format("{}tag={}", separator, url_escaped(tag));
     static constexpr std::string_view kWhat = "list of services";
-    DiscoveryResult<HttpResponse> response = ask_with_grace(kWhat, request("GET", path));
+    DiscoveryResult<HttpResponse> response = ask(kWhat, request("GET", path));
     if (response.has_error()) return std::move(response).error();
     std::optional<json::value> out = response->json();
     if (!out) return nonsense(fmt::format("consul: {}", kWhat), *response);
@@ -114,7 +94,7 @@ DiscoveryResult<void> ConsulClient::put(std::string_view path, const json::objec
     HttpRequest put = request("PUT", path);
     put.headers.emplace_back("Content-Type", "application/json");
     put.body = json::serialize(body);
-    DiscoveryResult<HttpResponse> response = ask_with_grace("registration", put);
+    DiscoveryResult<HttpResponse> response = ask("registration", put);
     if (response.has_error()) return std::move(response).error();
     // Consul says nothing at all; whoever talks here is somebody else.
     if (!response->body.empty()) return nonsense("consul: registration", *response);
@@ -287,9 +267,7 @@ std::string address_of_interface(const std::string& interface) {
     for (const ifaddrs* one = all; one && out.empty(); one = one->ifa_next) {
         if (!one->ifa_addr || one->ifa_addr->sa_family != AF_INET || interface != one->ifa_name)
             continue;
-        char text[INET_ADDRSTRLEN] = {};
-        const auto* const address = reinterpret_cast<const sockaddr_in*>(one->ifa_addr);
-        if (::inet_ntop(AF_INET, &address->sin_addr, text, sizeof text)) out = text;
+        out = address_text(*one->ifa_addr);
     }
     ::freeifaddrs(all);
     return out;

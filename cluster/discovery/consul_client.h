@@ -17,19 +17,6 @@ struct ConsulOptions {
     std::string token;  // empty: without
 };
 
-/// A Consul server that restarts rejects valid tokens with 403 until it has loaded its ACLs.
-class AclGrace {
-public:
-    static constexpr Milliseconds kDuration{60'000};
-
-    /// Records the status of a response, or 0 if none came. Returns true for a 403 that should be
-    /// retried, which is the case until Consul has answered nothing else for kDuration.
-    [[nodiscard]] bool tolerates(int status, Milliseconds now);
-
-private:
-    std::optional<Milliseconds> forbidden_since_;
-};
-
 class ConsulClient {
 public:
     ConsulClient(ConsulOptions options, HttpOptions http, LogSink& log, const Clock& clock);
@@ -70,9 +57,6 @@ private:
 
     [[nodiscard]] HttpRequest request(std::string method, std::string_view path) const;
     [[nodiscard]] DiscoveryResult<HttpResponse> ask(std::string_view what, HttpRequest request);
-    /// Like ask(), but a 403 is a transient failure within the AclGrace.
-    [[nodiscard]] DiscoveryResult<HttpResponse> ask_with_grace(
-        std::string_view what, const HttpRequest& request);
     [[nodiscard]] DiscoveryResult<boost::json::value> ask_json(
         std::string_view what, HttpRequest request);
     /// What Consul keeps of the key; null: there is none.
@@ -89,7 +73,6 @@ private:
     LogSink& log_;
     bool filtered_ = false;
     const Clock& clock_;
-    AclGrace acl_grace_;
     std::string lock_path_;
     std::string session_;
 };

@@ -9,10 +9,10 @@
 namespace lvt::discovery {
 
 enum class Failure {
-    /// The service may answer later (refused, timed out, 5xx, 429, nonsense): the caller asks again, with back-off.
+    /// The cause lies outside this node, whatever the service has answered. The caller retries.
     transient,
-    /// Asking again changes nothing (401, 403, an unknown name, a bad certificate or setting): the caller asks three times in all, since
-    /// services under construction say such things too, then the process ends with exit code 78 and the message.
+    /// The node's own configuration is wrong, such as a file that it names. After three attempts, a
+    /// blank node ends with exit code 78.
     permanent,
     /// cancel() was called.
     cancelled,
@@ -22,6 +22,11 @@ enum class Failure {
 struct DiscoveryError {
     Failure failure = Failure::transient;
     std::string message;
+    /// This is the status of the HTTP response that has caused the error, or else 0.
+    int status = 0;
+
+    /// Returns true if the service denies this node the right to the request.
+    bool is_denied() const { return status == 403; }
 
     bool operator==(const DiscoveryError&) const = default;
 };

@@ -25,19 +25,39 @@ std::string_view without_dot(std::string_view name) {
     return name;
 }
 
+/// The names in a zone of `options.servers` are unknown to the machine, which resolves all others.
+Result<std::vector<std::string>> resolve_at(const DnsOptions& options, const std::string& host) {
+    std::vector<std::string> all;
+    if (const auto resolver = DnsResolver::make(options); resolver.has_value()) {
+        for (const bool v6 : {false, true}) {
+            const auto found = (*resolver)->addresses(host, v6);
+            if (found.has_error()) break;
+            all.insert(all.end(), found->begin(), found->end());
+        }
+    }
+    if (all.empty()) return resolve_host(host);
+    return all;
+}
+
 class Dns final : public PeerDiscovery {
 public:
-    Dns(const Context& context, std::unique_ptr<DnsResolver> resolver)
+    Dns(const Context& context, DnsOptions options, std::unique_ptr<DnsResolver> resolver)
         : self_(context.self),
           log_(context.log),
           host_name_(context.settings.text("hostname")),
           service_(context.settings.text("srv")),
+          options_(std::move(options)),
           resolver_(std::move(resolver)) {}
 
     std::string_view name() const override { return "dns"; }
 
     DiscoveryResult<PeerList> list() override {
         return service_.empty() ? list_addresses() : list_services();
+    }
+
+    HostLookup host_lookup() const override {
+        if (options_.servers.empty()) return resolve_host;
+        return std::bind_front(resolve_at, options_);
     }
 
     void cancel() override { resolver_->cancel(); }
@@ -124,6 +144,7 @@ private:
     LogSink& log_;
     const std::string host_name_;
     const std::string service_;
+    const DnsOptions options_;
     std::unique_ptr<DnsResolver> resolver_;
 };
 
@@ -146,11 +167,11 @@ Result<std::unique_ptr<PeerDiscovery>> make_dns(Context context) {
                     settings.key("servers.$"),
                     without_passwords(server))};
     }
-    DiscoveryResult<std::unique_ptr<DnsResolver>> resolver = DnsResolver::make(
-        {.servers = settings.list("servers"),
-         .timeout = Milliseconds{settings.integer("timeout")}});
+    const DnsOptions options{
+        .servers = settings.list("servers"), .timeout = Milliseconds{settings.integer("timeout")}};
+    DiscoveryResult<std::unique_ptr<DnsResolver>> resolver = DnsResolver::make(options);
     if (resolver.has_error()) return Error{ErrorKind::invalid, resolver.error().message};
-    return std::make_unique<Dns>(context, std::move(resolver).value());
+    return std::make_unique<Dns>(context, options, std::move(resolver).value());
 }
 
 }  // namespace

@@ -8,6 +8,7 @@
 #include "cluster/discovery/node_name.h"
 #include "cluster/discovery/redaction.h"
 #include "cluster/discovery/registry.h"
+#include "cluster/outbound/url.h"
 
 #include <boost/json/parse.hpp>
 #include <boost/json/serialize.hpp>
@@ -218,10 +219,9 @@ private:
 
 /// "host:port" or a whole URL without a path.
 std::optional<std::string> endpoint_of(std::string_view text, std::string_view scheme) {
-    for (const std::string_view known : {"http://", "https://"}) {
-        if (!text.starts_with(known)) continue;
-        scheme = known.substr(0, known.size() - 3);
-        text.remove_prefix(known.size());
+    if (is_web_url(text)) {
+        scheme = text.substr(0, text.find(':'));
+        text.remove_prefix(text.find("//") + 2);
     }
     if (text.ends_with('/')) text.remove_suffix(1);
     const std::optional<HostPort> address = parse_host_port(text);
@@ -234,7 +234,7 @@ std::optional<std::string> endpoint_of(std::string_view text, std::string_view s
 
 Result<std::unique_ptr<PeerDiscovery>> make_etcd(Context context) {
     const Settings& settings = context.settings;
-    Result<TlsOptions> tls = tls_options(context.tls);
+    Result<ClientTls> tls = tls_options(context.tls);
     if (tls.has_error()) return std::move(tls).error();
     std::string scheme = settings.text("scheme");
     // As in RabbitMQ any TLS option asks for TLS.

@@ -16,12 +16,10 @@ namespace json = boost::json;
 
 /// gRPC's codes, as the gateway has them in "code".
 constexpr std::int64_t kNotFound = 5;
-constexpr std::int64_t kUnauthenticated = 16;
 
 /// What etcd's own client does not take for an answer either, though the gateway has it as 400. Of a JWT the second one is true after every change of users and roles.
 constexpr std::string_view kNoUser = "user name is empty";
 constexpr std::string_view kOldRevision = "revision of auth store is old";
-constexpr std::string_view kNotLeader = "etcdserver: not leader";
 
 /// The first key behind all that begin with `prefix`.
 std::string end_of(std::string prefix) {
@@ -44,13 +42,10 @@ bool wants_login(const HttpResponse& response) {
     return response.status == 401 || says(response, kNoUser) || says(response, kOldRevision);
 }
 
-DiscoveryError etcd_fault(std::string_view what, const HttpResponse& response) {
-    // gRPC's "unavailable" and its like come as 5xx; "no leader" too.
-    DiscoveryError out = fault_of(fmt::format("etcd: {}", what), response);
-    // Users may have changed again since the login.
-    if (says(response, kOldRevision) || says(response, kNotLeader))
-        out.failure = Failure::transient;
-    return out;
+std::vector<std::string> shuffled(std::vector<std::string> all, Random& random) {
+    for (std::size_t left = all.size(); left > 1; --left)
+        std::swap(all[left - 1], all[random.next() % left]);
+    return all;
 }
 
 std::optional<EtcdEntry> entry_of(const json::value& value) {
@@ -63,58 +58,39 @@ std::optional<EtcdEntry> entry_of(const json::value& value) {
 }  // namespace
 
 EtcdClient::EtcdClient(EtcdOptions options, HttpOptions http, LogSink& log, Random& random)
-    : options_(std::move(options)), http_(std::move(http), log) {
-    std::vector<std::string>& all = options_.endpoints;
-    for (std::size_t left = all.size(); left > 1; --left)
-        std::swap(all[left - 1], all[random.next() % left]);
-}
+    : options_(std::move(options)),
+      endpoints_(shuffled(options_.endpoints, random)),
+      http_(std::move(http), log) {}
 
 DiscoveryResult<HttpResponse> EtcdClient::ask(
-    std::string_view path, const std::string& body, EtcdCall how) {
-    DiscoveryError last = permanent("etcd: no endpoint is configured");
-    for (std::size_t i = 0; i < options_.endpoints.size(); ++i) {
-        HttpRequest request{
-            .method = "POST",
-            .url = options_.endpoints[i] + std::string{path},
-            .headers = {{"Content-Type", "application/json"}},
-            .body = body,
-            .timeout = how.timeout,
-            .secret_answer = path.ends_with("/authenticate"),
-            .after_cancel = how.after_cancel};
-        if (!token_.empty()) request.headers.emplace_back("Authorization", token_);
-        DiscoveryResult<HttpResponse> response = http_.perform(request);
-        if (response.has_error()) {
-            if (response.error().failure == Failure::cancelled) return response;
-            last = std::move(response).error();
-            continue;
-        }
-        const bool unwell = response->status >= 500;
-        if (unwell && i + 1 < options_.endpoints.size()) continue;
-        if (!unwell)
-            std::rotate(
-                options_.endpoints.begin(),
-                options_.endpoints.begin() + static_cast<std::ptrdiff_t>(i),
-                options_.endpoints.end());
-        return response;
-    }
-    return last;
+    const std::string& endpoint, std::string_view path, const std::string& body, EtcdCall how) {
+    HttpRequest request{
+        .method = "POST",
+        .url = endpoint + std::string{path},
+        .headers = {{"Content-Type", "application/json"}},
+        .body = body,
+        .timeout = how.timeout,
+        .secret_answer = path.ends_with("/authenticate"),
+        .after_cancel = how.after_cancel};
+    if (!token_.empty()) request.headers.emplace_back("Authorization", token_);
+    return http_.perform(request);
 }
 
-DiscoveryResult<void> EtcdClient::authenticate(EtcdCall how) {
+DiscoveryResult<void> EtcdClient::authenticate(const std::string& endpoint, EtcdCall how) {
     token_.clear();
     if (options_.user.empty())
-        return permanent(
+        return transient(
             "etcd: it requires a user: set cluster_formation.etcd.username and .password");
     const json::object body{{"name", options_.user}, {"password", options_.password}};
     how.timeout = EtcdCall{}.timeout;
     DiscoveryResult<HttpResponse> response =
-        ask("/v3/auth/authenticate", json::serialize(body), how);
+        ask(endpoint, "/v3/auth/authenticate", json::serialize(body), how);
     if (response.has_error()) return std::move(response).error();
     const std::string what = fmt::format("login of user '{}'", options_.user);
     if (!response->ok()) {
         // Where authentication is off, a login says so and nothing needs one.
         if (response->body.find("authentication is not enabled") != std::string::npos) return {};
-        return etcd_fault(what, *response);
+        return fault_of("etcd: " + what, *response);
     }
     const std::optional<json::value> answer = response->json();
     token_ = answer ? string_field(*answer, "token") : std::string{};
@@ -124,27 +100,31 @@ DiscoveryResult<void> EtcdClient::authenticate(EtcdCall how) {
 
 DiscoveryResult<json::value> EtcdClient::call(
     std::string_view what, std::string_view path, const json::object& body, EtcdCall how) {
-    const std::string text = json::serialize(body);
+    return endpoints_.ask_each([&, text = json::serialize(body)](const std::string& endpoint) {
+        return call_at(endpoint, what, path, text, how);
+    });
+}
+
+DiscoveryResult<json::value> EtcdClient::call_at(
+    const std::string& endpoint, std::string_view what, std::string_view path,
+    const std::string& text, EtcdCall how) {
     if (!options_.user.empty() && token_.empty()) {
-        DiscoveryResult<void> login = authenticate(how);
+        DiscoveryResult<void> login = authenticate(endpoint, how);
         if (login.has_error()) return std::move(login).error();
     }
-    DiscoveryResult<HttpResponse> response = ask(path, text, how);
+    DiscoveryResult<HttpResponse> response = ask(endpoint, path, text, how);
     const bool has_user = !options_.user.empty();
     if (response.has_value() && wants_login(*response) &&
         (has_user || !says(*response, kOldRevision))) {
-        DiscoveryResult<void> login = authenticate(how);
+        DiscoveryResult<void> login = authenticate(endpoint, how);
         if (login.has_error()) return std::move(login).error();
-        response = ask(path, text, how);
+        response = ask(endpoint, path, text, how);
     }
     if (response.has_error()) return std::move(response).error();
     if (!response->ok()) {
         if (response->status == 404 && code_of(*response) == kNotFound)
             return json::value(json::object{{"code", kNotFound}});
-        DiscoveryError fault = etcd_fault(what, *response);
-        // A token that ended between two calls is no wrong password.
-        if (code_of(*response) == kUnauthenticated) fault.failure = Failure::transient;
-        return fault;
+        return fault_of(fmt::format("etcd: {}", what), *response);
     }
     // A stream's answer is one object a line, each below "result".
     HttpResponse first = *response;

@@ -3,6 +3,7 @@
 // Keys and values travel in base64, 64-bit numbers as strings; fields that are zero or false are left out of answers.
 #pragma once
 
+#include "cluster/discovery/endpoint_list.h"
 #include "cluster/discovery/http_client.h"
 #include "protocol/base/random.h"
 
@@ -67,11 +68,15 @@ private:
     [[nodiscard]] DiscoveryResult<boost::json::value> call(
         std::string_view what, std::string_view path, const boost::json::object& body,
         EtcdCall how = {});
+    [[nodiscard]] DiscoveryResult<boost::json::value> call_at(
+        const std::string& endpoint, std::string_view what, std::string_view path,
+        const std::string& text, EtcdCall how);
     [[nodiscard]] DiscoveryResult<HttpResponse> ask(
-        std::string_view path, const std::string& body, EtcdCall how);
-    [[nodiscard]] DiscoveryResult<void> authenticate(EtcdCall how);
+        const std::string& endpoint, std::string_view path, const std::string& body, EtcdCall how);
+    [[nodiscard]] DiscoveryResult<void> authenticate(const std::string& endpoint, EtcdCall how);
 
     EtcdOptions options_;
+    EndpointList endpoints_;
     HttpClient http_;
     std::string token_;
 };

@@ -8,6 +8,7 @@
 #include <boost/json/parse.hpp>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
+#include <openssl/ssl.h>
 
 #include <algorithm>
 #include <atomic>
@@ -46,23 +47,23 @@ std::size_t take_header(char* data, std::size_t, std::size_t size, void* to) {
     return size;
 }
 
-CURLcode add_authorities(CURL* /*handle*/, void* ssl_context, void* options) {
-    const bool is_added = static_cast<const TlsOptions*>(options)->add_authorities(ssl_context);
-    return is_added ? CURLE_OK : CURLE_SSL_CACERT_BADFILE;
+CURLcode add_authorities(CURL* /*handle*/, void* connection, void* authorities) {
+    X509_STORE* const store = SSL_CTX_get_cert_store(static_cast<SSL_CTX*>(authorities));
+    const bool is_added =
+        SSL_CTX_set1_verify_cert_store(static_cast<SSL_CTX*>(connection), store) == 1;
+    return is_added ? CURLE_OK : CURLE_OUT_OF_MEMORY;
 }
 
-/// Asking again changes nothing: files, names and certificates are wrong.
+/// Returns true if this node's own files or settings are wrong.
 bool is_permanent(CURLcode code) {
     switch (code) {
         case CURLE_URL_MALFORMAT:
         case CURLE_NOT_BUILT_IN:
         case CURLE_SSL_CERTPROBLEM:
         case CURLE_SSL_CIPHER:
-        case CURLE_PEER_FAILED_VERIFICATION:
         case CURLE_SSL_CACERT_BADFILE:
         case CURLE_SSL_ENGINE_NOTFOUND:
         case CURLE_SSL_ENGINE_SETFAILED:
-        case CURLE_FILESIZE_EXCEEDED:
             return true;
         default:
             return false;
@@ -72,14 +73,17 @@ bool is_permanent(CURLcode code) {
 /// One easy handle with all that it points to.
 class Transfer {
 public:
-    Transfer(const CurlLibrary& curl, const HttpOptions& options, const HttpRequest& request)
+    /// Unless `authorities` is null, libcurl loads none itself. They must outlive the transfer.
+    Transfer(
+        const CurlLibrary& curl, const HttpOptions& options, SSL_CTX* authorities,
+        const HttpRequest& request)
         : curl_(curl), handle_(curl.easy_init()) {
         ASSERT(handle_);
         answer_.body_bytes_max = options.body_bytes_max;
         answer_.reports_long_body = options.reports_long_body;
         set_request(request);
         set_proxy(options, request);
-        set_tls(options.tls);
+        set_tls(options.tls, authorities);
         set(CURLOPT_CONNECTTIMEOUT_MS,
             static_cast<long>(std::min(options.connect_timeout, request.timeout).count()));
         set(CURLOPT_TIMEOUT_MS, static_cast<long>(request.timeout.count()));
@@ -173,29 +177,25 @@ private:
                 fmt::format("{}", fmt::join(options.proxy_exclusions, ",")).c_str());
     }
 
-    void set_tls(const TlsOptions& tls) {
+    void set_tls(const ClientTls& tls, SSL_CTX* authorities) {
         set(CURLOPT_SSL_VERIFYPEER, tls.verify_peer ? 1L : 0L);
         set(CURLOPT_SSL_VERIFYHOST, tls.verify_peer && tls.verify_host ? 2L : 0L);
-        set_text(CURLOPT_CAINFO, tls.ca_file);
-        if (tls.trusts_only_ca_file && !tls.ca_file.empty())
+        if (authorities || !tls.cacertfile.empty()) {
+            set(CURLOPT_CAINFO, authorities ? nullptr : tls.cacertfile.c_str());
             set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
-        if (tls.add_authorities) {
-            set(CURLOPT_CAINFO, static_cast<const char*>(nullptr));
-            set(CURLOPT_CAPATH, static_cast<const char*>(nullptr));
-            set(CURLOPT_SSL_CTX_FUNCTION, &add_authorities);
-            set(CURLOPT_SSL_CTX_DATA, static_cast<const void*>(&tls));
         }
-        set_text(CURLOPT_SSLCERT, tls.certificate_file);
-        set_text(CURLOPT_SSLKEY, tls.key_file);
+        if (authorities) {
+            set(CURLOPT_SSL_CTX_FUNCTION, &add_authorities);
+            set(CURLOPT_SSL_CTX_DATA, static_cast<void*>(authorities));
+        }
+        set_text(CURLOPT_SSLCERT, tls.certfile);
+        set_text(CURLOPT_SSLKEY, tls.keyfile);
         set_text(CURLOPT_KEYPASSWD, tls.key_password);
-        set_text(CURLOPT_SSL_CIPHER_LIST, fmt::format("{}", fmt::join(tls.ciphers, ":")));
-        const auto allowed = [&](std::string_view version) {
-            return tls.versions.empty() ||
-                   std::ranges::find(tls.versions, version) != tls.versions.end();
-        };
-        const long least = allowed("tlsv1.2") ? CURL_SSLVERSION_TLSv1_2 : CURL_SSLVERSION_TLSv1_3;
-        const long most =
-            allowed("tlsv1.3") ? CURL_SSLVERSION_MAX_DEFAULT : CURL_SSLVERSION_MAX_TLSv1_2;
+        set_text(CURLOPT_SSL_CIPHER_LIST, tls.ciphers);
+        const long least =
+            tls.version_min == TLS1_3_VERSION ? CURL_SSLVERSION_TLSv1_3 : CURL_SSLVERSION_TLSv1_2;
+        const long most = tls.version_max == TLS1_2_VERSION ? CURL_SSLVERSION_MAX_TLSv1_2
+                                                            : CURL_SSLVERSION_MAX_DEFAULT;
         set(CURLOPT_SSLVERSION, least | most);
     }
 
@@ -210,7 +210,11 @@ private:
 }  // namespace
 
 struct HttpClient::State {
-    State(HttpOptions with, LogSink& to) : options(std::move(with)), log(to) {}
+    State(HttpOptions with, LogSink& to) : options(std::move(with)), log(to) {
+        if (!options.authorities)
+            options.authorities =
+                std::make_shared<SharedTlsContext>(ClientTls{.cacertfile = options.tls.cacertfile});
+    }
 
     HttpOptions options;
     LogSink& log;
@@ -227,7 +231,15 @@ struct HttpClient::State {
         static const DiscoveryError kCancelled{Failure::cancelled, "cancelled"};
         if (!curl) return permanent(fault);
         if (stops(request)) return kCancelled;
-        Transfer transfer{*curl, options, request};
+        std::shared_ptr<SSL_CTX> authorities;
+        // The broker may have its own copy of OpenSSL, whose objects the other copy cannot use.
+        if (options.tls.verify_peer && lower_case(request.url).starts_with("https:") &&
+            curl->openssl == reinterpret_cast<const void*>(&SSL_CTX_new)) {
+            auto loaded = options.authorities->get();
+            if (loaded.has_error()) return permanent(loaded.error().message);
+            authorities = std::move(*loaded);
+        }
+        Transfer transfer{*curl, options, authorities.get(), request};
         ASSERT(curl->multi_add_handle(multi, transfer.handle()) == CURLM_OK);
         CURLcode code = CURLE_OK;
         int running = 1;

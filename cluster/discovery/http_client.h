@@ -5,6 +5,7 @@
 
 #include "cluster/discovery/discovery_error.h"
 #include "cluster/discovery/settings.h"
+#include "cluster/outbound/client_tls.h"
 #include "protocol/base/clock.h"
 #include "protocol/base/log_sink.h"
 
@@ -21,33 +22,16 @@
 
 namespace lvt::discovery {
 
-/// How a TLS server is checked, and what is shown to it. Files are PEM.
-struct TlsOptions {
-    bool verify_peer = true;
-    std::string ca_file;  // empty: the system's authorities
-    std::string certificate_file;
-    std::string key_file;
-    std::string key_password;
-    /// "tlsv1.2", "tlsv1.3"; empty: both.
-    std::vector<std::string> versions;
-    /// OpenSSL's names.
-    std::vector<std::string> ciphers;
-    /// The certificate must name the host. It has no effect without `verify_peer`.
-    bool verify_host = true;
-    /// The system's authorities are not trusted in addition to those of `ca_file`.
-    bool trusts_only_ca_file = false;
-    /// If it is set, libcurl loads no authorities. The function adds them to the SSL_CTX of each
-    /// new connection, and returns false if it cannot. It requires CurlLibrary::openssl.
-    std::function<bool(void* ssl_context)> add_authorities = nullptr;
-};
-
 /// The keys below a mechanism's word for TLS ("ssl_options").
 [[nodiscard]] std::span<const SettingSpec> tls_settings();
 /// Reads them. ErrorKind::invalid names the key whose file cannot be read.
-[[nodiscard]] Result<TlsOptions> tls_options(const Settings& settings);
+[[nodiscard]] Result<ClientTls> tls_options(const Settings& settings);
 
 struct HttpOptions {
-    TlsOptions tls;
+    /// `server_name`, `depth` and `accepts_old_servers` have no effect.
+    ClientTls tls;
+    /// Clients can share the authorities of `tls` here. Otherwise each loads its own.
+    std::shared_ptr<SharedTlsContext> authorities;
     /// Empty: what libcurl takes from the environment (http_proxy, https_proxy, no_proxy).
     std::string http_proxy;
     std::string https_proxy;
@@ -59,9 +43,9 @@ struct HttpOptions {
 };
 
 /// Proxies from the formation's settings, TLS as given.
-[[nodiscard]] HttpOptions http_options(const Settings& formation, TlsOptions tls = {});
+[[nodiscard]] HttpOptions http_options(const Settings& formation, ClientTls tls = {});
 
-/// Signature version 4 of AWS, made by libcurl: the query must be sorted and escaped already.
+/// Signature version 4 of AWS, made by libcurl. Parameters belong in the body, because some versions sign a query wrongly.
 struct AwsSigning {
     std::string region;
     std::string service;
@@ -109,7 +93,7 @@ public:
     HttpClient(HttpOptions options, LogSink& log);
     ~HttpClient();
 
-    /// Any status is an answer. No answer: transient, or permanent where certificate, key or URL are at fault.
+    /// Any status is an answer. No answer: transient, or permanent where this node's own files or URL are at fault.
     [[nodiscard]] DiscoveryResult<HttpResponse> perform(const HttpRequest& request);
 
     /// Any thread. The second call ends what goes on after the first.
@@ -121,7 +105,7 @@ private:
     std::unique_ptr<State> state_;
 };
 
-/// What an answer that is no success means: 408, 429 and 5xx are transient, everything else is permanent. `what` was asked for: "etcd: list of nodes".
+/// The transient error for an answer that is no success. `what` was asked for: "etcd: list of nodes".
 [[nodiscard]] DiscoveryError fault_of(std::string_view what, const HttpResponse& response);
 /// The body was not what it should be: transient, the service may be starting or something else may answer in its place.
 [[nodiscard]] DiscoveryError nonsense(std::string_view what, const HttpResponse& response);

@@ -1,11 +1,15 @@
 // What settings and answers mean for the HTTP client: no libcurl here.
 #include "cluster/discovery/http_client.h"
 #include "cluster/discovery/redaction.h"
+#include "cluster/outbound/url.h"
+#include "protocol/base/text.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <openssl/prov_ssl.h>
 #include <unistd.h>
 
-#include <cctype>
+#include <algorithm>
 #include <cerrno>
 #include <system_error>
 
@@ -43,28 +47,24 @@ constexpr SettingSpec kTls[] = {
 
 /// RabbitMQ's default port for a proxy is 80, libcurl's 1080.
 std::string with_port(const std::string& proxy) {
-    if (proxy.empty()) return proxy;
-    const std::size_t scheme = proxy.find("://");
-    const std::size_t host = scheme == std::string::npos ? 0 : scheme + 3;
-    const std::size_t port = proxy.rfind(':');
-    if (port != std::string::npos && port >= host && proxy.find(']', port) == std::string::npos)
-        return proxy;
-    return proxy + ":80";
+    const std::string text = proxy.contains("://") ? proxy : "http://" + proxy;
+    const std::optional<Url> url = parse_url(text);
+    if (proxy.empty() || !url || url->port != 0) return proxy;
+    return std::string(trimmed(text, "/")) + ":80";
 }
 
 }  // namespace
 
 std::span<const SettingSpec> tls_settings() { return kTls; }
 
-Result<TlsOptions> tls_options(const Settings& settings) {
-    TlsOptions out;
+Result<ClientTls> tls_options(const Settings& settings) {
+    ClientTls out;
     out.verify_peer = settings.text("verify") == "verify_peer";
-    out.ca_file = settings.text("cacertfile");
-    out.certificate_file = settings.text("certfile");
-    out.key_file = settings.text("keyfile");
+    out.cacertfile = settings.text("cacertfile");
+    out.certfile = settings.text("certfile");
+    out.keyfile = settings.text("keyfile");
     out.key_password = settings.text("password");
-    out.versions = settings.list("versions");
-    out.ciphers = settings.list("ciphers");
+    out.ciphers = fmt::to_string(fmt::join(settings.list("ciphers"), ":"));
     for (const char* name : {"cacertfile", "certfile", "keyfile"}) {
         const std::string path = settings.text(name);
         if (!path.empty() && ::access(path.c_str(), R_OK) != 0)
@@ -76,7 +76,8 @@ Result<TlsOptions> tls_options(const Settings& settings) {
                     path,
                     std::generic_category().message(errno))};
     }
-    for (const std::string& version : out.versions)
+    const std::vector<std::string> versions = settings.list("versions");
+    for (const std::string& version : versions)
         if (version != "tlsv1.2" && version != "tlsv1.3")
             return Error{
                 ErrorKind::invalid,
@@ -84,10 +85,14 @@ Result<TlsOptions> tls_options(const Settings& settings) {
                     "{}: expected tlsv1.2 or tlsv1.3, got '{}'",
                     settings.key("versions.$"),
                     version)};
+    if (!versions.empty() && !std::ranges::contains(versions, "tlsv1.2"))
+        out.version_min = TLS1_3_VERSION;
+    if (!versions.empty() && !std::ranges::contains(versions, "tlsv1.3"))
+        out.version_max = TLS1_2_VERSION;
     return out;
 }
 
-HttpOptions http_options(const Settings& formation, TlsOptions tls) {
+HttpOptions http_options(const Settings& formation, ClientTls tls) {
     HttpOptions out;
     out.tls = std::move(tls);
     out.http_proxy = with_port(formation.text("proxy.http_proxy"));
@@ -106,8 +111,7 @@ DiscoveryError fault_of(std::string_view what, const HttpResponse& response) {
     } else if (!response.body.empty()) {
         message += fmt::format(": {}", redacted_body(response.body, 300));
     }
-    if (status == 408 || status == 429 || status >= 500) return transient(std::move(message));
-    return permanent(std::move(message));
+    return {Failure::transient, std::move(message), status};
 }
 
 DiscoveryError nonsense(std::string_view what, const HttpResponse& response) {
@@ -115,16 +119,6 @@ DiscoveryError nonsense(std::string_view what, const HttpResponse& response) {
         fmt::format("{}: unexpected response: {}", what, redacted_body(response.body, 300)));
 }
 
-std::string url_escaped(std::string_view text) {
-    std::string out;
-    for (const char octet : text) {
-        const auto plain = static_cast<unsigned char>(octet);
-        if (std::isalnum(plain) || octet == '-' || octet == '_' || octet == '.' || octet == '~')
-            out += octet;
-        else
-            out += fmt::format("%{:02X}", plain);
-    }
-    return out;
-}
+std::string url_escaped(std::string_view text) { return percent_encoded(text, "~"); }
 
 }  // namespace lvt::discovery

@@ -21,7 +21,6 @@ namespace json = boost::json;
 
 constexpr std::string_view kKubernetesAliases[] = {"kubernetes"};
 constexpr std::string_view kKubernetesTlsWord = "tls";
-constexpr int kForbidden = 403;
 
 constexpr SettingSpec kKubernetesSettings[] = {
     {.name = "method",
@@ -89,11 +88,11 @@ public:
     DiscoveryResult<PeerList> list() override {
         DiscoveryResult<std::optional<PeerList>> slices = list_slices();
         if (slices.has_value() && slices->has_value()) return **std::move(slices);
-        if (slices.has_error() && slices.error().failure != Failure::permanent)
+        if (slices.has_error() && !slices.error().is_denied() && slices.error().status != 404)
             return std::move(slices).error();
         DiscoveryResult<PeerList> endpoints = list_endpoints();
         // An account that may read slices alone: there are none yet.
-        if (endpoints.has_error() && slices.has_value() && last_status_ == kForbidden)
+        if (endpoints.has_error() && slices.has_value() && endpoints.error().is_denied())
             return PeerList{};
         return endpoints;
     }
@@ -206,7 +205,6 @@ private:
         if (request.has_error()) return std::move(request).error();
         DiscoveryResult<HttpResponse> response = http_.perform(*request);
         if (response.has_error()) return std::move(response).error();
-        last_status_ = response->status;
         if (!response->ok()) return fault_of(what, *response);
         std::optional<json::value> body = response->json();
         if (!body || string_field(*body, "kind") != kind) return nonsense(what, *response);
@@ -263,15 +261,13 @@ private:
     const std::string base_;
     HttpClient http_;
     std::string namespace_;
-    /// Of the last answer to a listing.
-    int last_status_ = 0;
 };
 
 Result<std::unique_ptr<PeerDiscovery>> make_endpoints(Context context) {
-    Result<TlsOptions> tls = tls_options(context.tls);
+    Result<ClientTls> tls = tls_options(context.tls);
     if (tls.has_error()) return std::move(tls).error();
-    if (tls->ca_file.empty() && context.settings.text("scheme") == "https")
-        tls->ca_file = context.settings.text("cert_path");
+    if (tls->cacertfile.empty() && context.settings.text("scheme") == "https")
+        tls->cacertfile = context.settings.text("cert_path");
     HttpOptions http = http_options(context.formation, std::move(tls).value());
     return std::make_unique<Endpoints>(context, std::move(http));
 }

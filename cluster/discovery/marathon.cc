@@ -1,9 +1,11 @@
 // marathon: the candidates are the running tasks of this node's own app, as Marathon (of Mesos or DC/OS) knows them.
 #include "cluster/discovery/dcos_login.h"
+#include "cluster/discovery/endpoint_list.h"
 #include "cluster/discovery/json_access.h"
 #include "cluster/discovery/node_name.h"
 #include "cluster/discovery/redaction.h"
 #include "cluster/discovery/registry.h"
+#include "cluster/outbound/url.h"
 
 #include <fmt/format.h>
 
@@ -44,6 +46,8 @@ struct PeerPort {
     std::optional<std::size_t> host_index;
     /// Inside the container; 0: the same as outside.
     std::uint16_t inside = 0;
+    /// Peers reach a task at its agent, and not at its container.
+    bool at_agent = true;
 };
 
 /// What the app says of its ports, in the order in which Marathon numbers them: mappings count where there are any.
@@ -68,15 +72,29 @@ public:
           endpoints_(std::move(endpoints)),
           account_(std::move(account)),
           http_(std::move(http), context.log),
-          app_id_(settings_.text("app_id")) {
+          app_id_(settings_.text("app_id")),
+          task_id_(context.environment["MESOS_TASK_ID"]) {
         while (app_id_.starts_with('/')) app_id_.erase(0, 1);
         while (app_id_.ends_with('/')) app_id_.pop_back();
     }
 
     std::string_view name() const override { return "marathon"; }
 
+    /// The variables of a task name only its agent.
+    bool lists_own_address() const override {
+        return !task_id_.empty() && settings_.text("address_source") != "host";
+    }
+
     DiscoveryResult<PeerList> list() override {
-        DiscoveryResult<json::value> answer = ask("");
+        return endpoints_.ask_each([this](const std::string& url) { return list_at(url); });
+    }
+
+    void cancel() override { http_.cancel(); }
+
+private:
+    /// Each Marathon hands over to its leader.
+    DiscoveryResult<PeerList> list_at(const std::string& endpoint) {
+        DiscoveryResult<json::value> answer = ask(endpoint, "");
         if (answer.has_error()) return std::move(answer).error();
         const json::value* const app = json_field(*answer, "app");
         const std::optional<std::int64_t> instances =
@@ -84,7 +102,7 @@ public:
         if (!instances) return transient("marathon: the response describes no app");
         DiscoveryResult<PeerPort> port = peer_port(*app);
         if (port.has_error()) return std::move(port).error();
-        DiscoveryResult<json::value> tasks = ask("/tasks");
+        DiscoveryResult<json::value> tasks = ask(endpoint, "/tasks");
         if (tasks.has_error()) return std::move(tasks).error();
         if (!json_field(*tasks, "tasks")) return transient("marathon: the response lists no tasks");
         PeerList out;
@@ -96,15 +114,11 @@ public:
         return out;
     }
 
-    void cancel() override { http_.cancel(); }
-
-private:
-    /// One endpoint after the other until one answers: each Marathon hands over to its leader.
-    DiscoveryResult<json::value> ask(std::string_view below) {
-        DiscoveryResult<HttpResponse> response = ask_any(below);
+    DiscoveryResult<json::value> ask(const std::string& endpoint, std::string_view below) {
+        DiscoveryResult<HttpResponse> response = get(endpoint, below);
         if (response.has_value() && response->status == 401 && account_) {
             token_.clear();
-            response = ask_any(below);
+            response = get(endpoint, below);
         }
         if (response.has_error()) return std::move(response).error();
         const std::string what = fmt::format("marathon: app /{}{}", app_id_, below);
@@ -114,37 +128,32 @@ private:
         return *std::move(body);
     }
 
-    DiscoveryResult<HttpResponse> ask_any(std::string_view below) {
+    DiscoveryResult<HttpResponse> get(const std::string& endpoint, std::string_view below) {
         if (account_ && token_.empty()) {
             DiscoveryResult<std::string> token = dcos_login(*account_, http_, clock_);
             if (token.has_error()) return std::move(token).error();
             token_ = std::move(token).value();
         }
-        DiscoveryResult<HttpResponse> last = transient("marathon: no endpoint");
-        for (std::size_t i = 0; i < endpoints_.size(); ++i) {
-            HttpRequest request{
-                .url = fmt::format(
-                    "{}{}/v2/apps/{}{}",
-                    endpoints_[i],
-                    settings_.text("path_prefix"),
-                    app_id_,
-                    below),
-                .headers = {{"Accept", "application/json"}},
-                .user = settings_.text("username"),
-                .password = settings_.text("password")};
-            if (!token_.empty()) request.headers.emplace_back("Authorization", "token=" + token_);
-            last = http_.perform(request);
-            const bool unwell =
-                last.has_error() ? last.error().failure != Failure::cancelled : last->status >= 500;
-            if (unwell && i + 1 < endpoints_.size()) continue;
-            if (!unwell)
-                std::rotate(
-                    endpoints_.begin(),
-                    endpoints_.begin() + static_cast<std::ptrdiff_t>(i),
-                    endpoints_.end());
-            return last;
-        }
-        return last;
+        HttpRequest request{
+            .url = fmt::format(
+                "{}{}/v2/apps/{}{}", endpoint, settings_.text("path_prefix"), app_id_, below),
+            .headers = {{"Accept", "application/json"}},
+            .user = settings_.text("username"),
+            .password = settings_.text("password")};
+        if (!token_.empty()) request.headers.emplace_back("Authorization", "token=" + token_);
+        return http_.perform(request);
+    }
+
+    /// Like DC/OS' names of that kind, `autoip` avoids only the addresses of a bridge network.
+    bool is_at_agent(const json::value& app) const {
+        const std::string source = settings_.text("address_source");
+        if (source != "autoip") return source == "host";
+        const json::value* const container = json_field(app, "container");
+        const json::value* const docker = container ? json_field(*container, "docker") : nullptr;
+        return (docker && string_field(*docker, "network") == "BRIDGE") ||
+               std::ranges::any_of(array_field(app, "networks"), [](const json::value& one) {
+                   return string_field(one, "mode") == "container/bridge";
+               });
     }
 
     /// Which of a task's ports is the peers': by name, by number, else the first.
@@ -156,7 +165,7 @@ private:
             const auto* const named = std::ranges::find(
                 specs, wanted, [](const json::value& one) { return string_field(one, "name"); });
             if (named == specs.end())
-                return permanent(fmt::format(
+                return transient(fmt::format(
                     "marathon: {}: app /{} has no port named '{}'",
                     settings_.key("port_name"),
                     app_id_,
@@ -164,21 +173,19 @@ private:
             place = static_cast<std::size_t>(named - specs.begin());
         }
         // An app of which Marathon tells no ports may have some all the same.
-        if (place >= specs.size()) return PeerPort{place, 0};
+        if (place >= specs.size()) return PeerPort{place, 0, is_at_agent(app)};
         // Only what has a port of the agent is among the task's.
         const auto has_host_port = [](const json::value& one) {
             return !json_field(one, "containerPort") || number_of(one, "hostPort").has_value();
         };
-        PeerPort out;
+        PeerPort out{.host_index = {}, .at_agent = is_at_agent(app)};
         const auto* const spec = specs.begin() + static_cast<std::ptrdiff_t>(place);
         if (has_host_port(*spec))
             out.host_index =
                 static_cast<std::size_t>(std::count_if(specs.begin(), spec, has_host_port));
         out.inside = static_cast<std::uint16_t>(number_of(*spec, "containerPort").value_or(0));
-        const bool reachable = out.host_index || settings_.has("static_port") ||
-                               settings_.text("address_source") != "host";
-        if (reachable) return out;
-        return permanent(fmt::format(
+        if (out.host_index || settings_.has("static_port") || !out.at_agent) return out;
+        return transient(fmt::format(
             "marathon: port {} of app /{} has no hostPort, so peers are found at their "
             "containers only: set {} = container_ip",
             place,
@@ -194,30 +201,17 @@ private:
             });
     }
 
-    std::string host_of(const json::value& task) const {
-        const std::string source = settings_.text("address_source");
-        if (source == "host") return string_field(task, "host");
-        if (source == "container_ip") {
-            const json::array& addresses = array_field(task, "ipAddresses");
-            return addresses.empty() ? std::string{} : string_field(addresses.front(), "ipAddress");
-        }
-        // "/path/app" is app-path in DC/OS' names of tasks.
-        std::string name = app_id_;
-        std::string turned;
-        while (!name.empty()) {
-            const std::size_t slash = name.rfind('/');
-            turned += (turned.empty() ? "" : "-") +
-                      name.substr(slash == std::string::npos ? 0 : slash + 1);
-            name.resize(slash == std::string::npos ? 0 : slash);
-        }
-        return turned + ".marathon.autoip.dcos.thisdcos.directory";
+    static std::string host_of(const json::value& task, const PeerPort& port) {
+        if (port.at_agent) return string_field(task, "host");
+        const json::array& addresses = array_field(task, "ipAddresses");
+        return addresses.empty() ? std::string{} : string_field(addresses.front(), "ipAddress");
     }
 
     /// Which port peers are dialled at; 0: there is none.
     std::uint16_t port_of(const json::value& task, const PeerPort& port) const {
         if (settings_.has("static_port"))
             return static_cast<std::uint16_t>(settings_.integer("static_port"));
-        if (port.inside != 0 && settings_.text("address_source") != "host") return port.inside;
+        if (port.inside != 0 && !port.at_agent) return port.inside;
         const json::array& ports = array_field(task, "ports");
         if (!port.host_index || *port.host_index >= ports.size()) return 0;
         return static_cast<std::uint16_t>(number_of(ports[*port.host_index]).value_or(0));
@@ -225,13 +219,16 @@ private:
 
     void add(const json::value& task, const PeerPort& port, PeerList& to) const {
         const std::string id = string_field(task, "id");
+        Candidate out{
+            .id = {}, .name = {}, .host = host_of(task, port), .port = port_of(task, port)};
+        // A task is not healthy before it has joined its cluster.
+        if (id == task_id_ && !out.host.empty() && out.port != 0) to.self = out;
         const std::string state = string_field(task, "state");
         if (!state.empty() && state != "TASK_RUNNING") {
             log_.log(LogLevel::debug, "peer discovery: marathon: {} is {}", id, state);
             return;
         }
         if (!settings_.boolean("include_unhealthy") && !is_alive(task)) return;
-        Candidate out{.id = {}, .name = {}, .host = host_of(task), .port = port_of(task, port)};
         if (out.host.empty() || out.port == 0) {
             log_.log(
                 LogLevel::warning,
@@ -250,10 +247,11 @@ private:
     const Settings settings_;
     LogSink& log_;
     const Clock& clock_;
-    std::vector<std::string> endpoints_;
+    EndpointList endpoints_;
     const std::optional<DcosAccount> account_;
     HttpClient http_;
     std::string app_id_;
+    const std::string task_id_;
     std::string token_;
 };
 
@@ -284,7 +282,7 @@ Result<std::unique_ptr<PeerDiscovery>> make_marathon(Context context) {
     std::vector<std::string> endpoints = settings.list("endpoints");
     if (endpoints.empty()) endpoints.emplace_back(kDefaultEndpoint);
     for (std::string& endpoint : endpoints) {
-        if (!endpoint.starts_with("http://") && !endpoint.starts_with("https://"))
+        if (!is_web_url(endpoint))
             return Error{
                 ErrorKind::invalid,
                 fmt::format(
@@ -295,7 +293,7 @@ Result<std::unique_ptr<PeerDiscovery>> make_marathon(Context context) {
     }
     Result<std::optional<DcosAccount>> account = account_of(settings);
     if (account.has_error()) return std::move(account).error();
-    Result<TlsOptions> tls = tls_options(context.tls);
+    Result<ClientTls> tls = tls_options(context.tls);
     if (tls.has_error()) return std::move(tls).error();
     HttpOptions http = http_options(context.formation, std::move(tls).value());
     return std::make_unique<Marathon>(

@@ -1,6 +1,5 @@
 #include "cluster/discovery/node_name.h"
 
-#include <arpa/inet.h>
 #include <fmt/format.h>
 
 #include <charconv>
@@ -14,13 +13,6 @@ std::string_view name_prefix(std::string_view node_name) {
 std::string_view name_host(std::string_view node_name) {
     const std::size_t at = node_name.find('@');
     return at == std::string_view::npos ? std::string_view{} : node_name.substr(at + 1);
-}
-
-bool is_address(std::string_view host) {
-    in6_addr octets{};
-    const std::string text{host};
-    return ::inet_pton(AF_INET, text.c_str(), &octets) == 1 ||
-           ::inet_pton(AF_INET6, text.c_str(), &octets) == 1;
 }
 
 std::string node_name_of(const Self& self, std::string_view host) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "cluster/discovery/peer_discovery.h"
+#include "cluster/outbound/address.h"
 
 #include <optional>
 #include <string>
@@ -13,9 +14,6 @@ namespace lvt::discovery {
 [[nodiscard]] std::string_view name_prefix(std::string_view node_name);
 /// "rabbit@h" -> "h"; without "@" nothing.
 [[nodiscard]] std::string_view name_host(std::string_view node_name);
-
-/// Whether it is a numeric IPv4 or IPv6 address.
-[[nodiscard]] bool is_address(std::string_view host);
 
 /// The node's name as RabbitMQ makes it of a host that a service names: what holds "@" stays; else this node's own prefix, "@", and the host, without its
 /// domain unless names are long or it is an address.

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "cluster/discovery/discovery_error.h"
+#include "cluster/outbound/address.h"
 #include "protocol/base/clock.h"
 
 #include <cstdint>
@@ -37,6 +38,8 @@ struct PeerList {
     std::optional<std::uint32_t> expected_size;
     /// Which candidate proposes the cluster, where the mechanism ordains one: an index into `candidates`. It never means that this one may do so alone.
     std::optional<std::size_t> seed;
+    /// This is where peers reach this node, if the mechanism lists_own_address() and knows it yet.
+    std::optional<Candidate> self = {};
 };
 
 /// This node, as it tells others.
@@ -60,6 +63,10 @@ public:
     [[nodiscard]] virtual DiscoveryResult<PeerList> list() = 0;
     /// Whether list() shows every node of the cluster: only then may cleanup believe that one missing from it is gone.
     [[nodiscard]] virtual bool reports_all_nodes() const { return true; }
+    /// Returns true if only the service knows where peers reach this node (PeerList::self).
+    [[nodiscard]] virtual bool lists_own_address() const { return false; }
+    /// Returns the lookup for the names of peers. It may outlive the mechanism.
+    [[nodiscard]] virtual HostLookup host_lookup() const { return resolve_host; }
 
     [[nodiscard]] virtual bool supports_registration() const { return false; }
     /// Makes this node appear in others' lists. Idempotent; on every start and before list().

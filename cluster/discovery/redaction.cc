@@ -1,5 +1,6 @@
 #include "cluster/discovery/redaction.h"
 
+#include "cluster/outbound/url.h"
 #include "protocol/base/text.h"
 
 #include <algorithm>
@@ -93,13 +94,12 @@ std::string redacted_header(std::string_view name, std::string_view value) {
 }
 
 std::string redacted_url(std::string_view url) {
-    std::string out{url};
-    const std::size_t scheme = out.find("://");
-    if (scheme != std::string::npos) {
-        const std::size_t host = scheme + 3;
-        const std::size_t end = std::min(out.find_first_of("/?#", host), out.size());
-        const std::size_t at = out.rfind('@', end);
-        if (at != std::string::npos && at > host && at < end) out.replace(host, at - host, kMask);
+    const std::optional<Url> parts = parse_url(url);
+    std::string out = parts ? std::string{url} : without_passwords(url);
+    if (parts && parts->user) {
+        const auto from = static_cast<std::size_t>(parts->user->data() - url.data());
+        out.replace(
+            from, static_cast<std::size_t>(parts->address.data() - url.data()) - from - 1, kMask);
     }
     const std::size_t query = out.find('?');
     if (query == std::string::npos) return out;

@@ -34,8 +34,7 @@ DiscoveryResult<void> Registration::begin(Milliseconds now) {
     if (!wanted_ || registered_) return {};
     DiscoveryResult<void> done = mechanism_.register_node();
     registered_ = done.has_value();
-    // A service that did not reply may have registered the node. One that rejected it has not.
-    begun_ = registered_ || done.error().failure != Failure::permanent;
+    begun_ = true;
     due_ = now + (registered_ ? interval() : retry_interval());
     if (!registered_) return done;
     log_.log(LogLevel::info, "cluster: registered with {}", mechanism_.name());
@@ -69,11 +68,11 @@ DiscoveryResult<void> Registration::renew_mark() {
         there = found->has_value() ? **std::move(found) : mechanism_.create_mark(mark_);
     if (there.has_error()) {
         // A node that may not write the mark does not try again.
-        if (there.error().failure == Failure::permanent) mark_.clear();
+        if (there.error().is_denied()) mark_.clear();
         return std::move(there).error();
     }
     if (marked_cluster(*there) == marked_cluster(mark_)) return {};
-    return permanent(fmt::format(
+    return transient(fmt::format(
         "the mark there is of cluster {0}, and this node belongs to {1}: new nodes wait for {0} "
         "until 'leveret ctl forget_cluster {0}' declares it permanently lost",
         marked_cluster(*there),

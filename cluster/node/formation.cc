@@ -62,6 +62,11 @@ void Formation::tick(std::uint64_t now_ms) {
         next_tick_ms_ = std::numeric_limits<std::uint64_t>::max();
         return;
     }
+    if (!node_.has_address()) {
+        listings_.tick(true);
+        next_tick_ms_ = listings_.due_ms().value_or(now_ms + node_.options.list_interval_ms);
+        return;
+    }
     const bool uses_discovery = !node_.options.alone && !join_at_;
     if (uses_discovery) {
         // A member asks once, for whom it may have missed, and when it is alone, for better addresses.
@@ -88,6 +93,12 @@ void Formation::listed(
     listings_.succeeded();
     next_hello_ms_ = now_ms;
     tick(now_ms);
+}
+
+void Formation::set_address(std::string host, std::uint16_t port) {
+    ASSERT(!node_.has_address());
+    node_.options.self.host = std::move(host);
+    node_.options.self.port = port;
 }
 
 void Formation::list_failed(std::uint64_t now_ms, const discovery::DiscoveryError& error) {

@@ -57,6 +57,12 @@ public:
     /// A member's address, from elsewhere.
     void learn(const Peer& peer) { note_peer(peer); }
 
+    // Of a node whose options have no host. It only asks for listings, until it has an address.
+
+    bool has_address() const { return node_.has_address(); }
+    /// It must precede start().
+    void set_address(std::string host, std::uint16_t port);
+
     // Output.
 
     FormationOutput take() { return node_.take(); }
@@ -64,6 +70,7 @@ public:
     std::uint64_t deadline_ms() const { return next_tick_ms_; }
     const NodeState& state() const { return node_.state; }
     const Peer& self() const { return node_.options.self; }
+    const std::string& discovery_error() const { return listings_.last_error(); }
     /// What it said of itself last; empty: nothing.
     Bytes facts_of(NodeId id) const;
     PeerView& peers() { return peers_; }

@@ -111,7 +111,9 @@ public:
     void status(LogLevel level, std::string text);
     FormationOutput take();
 
-    const FormationOptions options;
+    bool has_address() const { return !options.self.host.empty(); }
+
+    FormationOptions options;
     NodeState state;
     Random& random;
     std::uint64_t now_ms = 0;

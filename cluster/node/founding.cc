@@ -329,7 +329,7 @@ void Founding::marked(const discovery::DiscoveryResult<ClusterMark>& in_force) {
                 in_force->cluster));
         chosen_.reset();
         mark_ = *in_force;
-    } else if (in_force.error().failure == discovery::Failure::permanent) {
+    } else if (in_force.error().is_denied()) {
         // Without permission to write the mark, the cluster is founded as if the service kept none.
         node_.log(
             LogLevel::warning,
@@ -338,7 +338,7 @@ void Founding::marked(const discovery::DiscoveryResult<ClusterMark>& in_force) {
                 "from being founded while registrations are missing: {}",
                 in_force.error().message));
         return on_founded_(charter);
-    } else if (in_force.error().failure == discovery::Failure::transient) {
+    } else if (in_force.error().failure != discovery::Failure::cancelled) {
         node_.status(
             LogLevel::warning,
             fmt::format("the cluster's mark is not written yet: {}", in_force.error().message));

@@ -29,6 +29,7 @@ void ListingSchedule::tick(bool is_needed) {
 
 void ListingSchedule::succeeded() {
     is_listing_ = false;
+    last_error_.clear();
     failures_ = 0;
     permanent_failures_ = 0;
     due_ms_ =
@@ -38,6 +39,7 @@ void ListingSchedule::succeeded() {
 void ListingSchedule::failed(const discovery::DiscoveryError& error) {
     is_listing_ = false;
     if (error.failure == discovery::Failure::cancelled) return;
+    last_error_ = error.message;
     ++failures_;
     const bool permanent = error.failure == discovery::Failure::permanent;
     permanent_failures_ = permanent ? permanent_failures_ + 1 : 0;
@@ -59,7 +61,7 @@ void ListingSchedule::failed(const discovery::DiscoveryError& error) {
     wait = std::max(
         node_.options.list_interval_ms, std::min(wait, node_.options.list_interval_max_ms));
     due_ms_ = node_.now_ms + wait / 2 + node_.random.next() % (wait / 2 + 1);
-    if (node_.state.cluster) due_ms_ += kMemberRetryMs;
+    if (node_.state.cluster && node_.has_address()) due_ms_ += kMemberRetryMs;
 }
 
 }  // namespace lvt::cluster

@@ -19,11 +19,14 @@ public:
     std::optional<std::uint64_t> due_ms() const {
         return is_listing_ ? std::nullopt : std::optional(due_ms_);
     }
+    /// Returns why the last listing has failed, or an empty string if it has not.
+    const std::string& last_error() const { return last_error_; }
 
 private:
     FormationContext& node_;
     bool is_listing_ = false;
     std::uint64_t due_ms_ = 0;
+    std::string last_error_;
     /// These two count the failures in a row.
     std::uint64_t failures_ = 0;
     std::uint64_t permanent_failures_ = 0;

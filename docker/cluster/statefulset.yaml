@@ -86,6 +86,8 @@ spec:
       containers:
         - name: leveret
           image: leveret
+          # Kubernetes would always pull an image without a tag, and ignore one that was built locally.
+          imagePullPolicy: IfNotPresent
           # With the pod's settings, these meet the `restricted` pod security level.
           securityContext:
             allowPrivilegeEscalation: false

@@ -4,7 +4,7 @@
 #include "broker/config/syntax/erlang_writer.h"
 #include "broker/logins/http_user_service.h"
 #include "broker/logins/ldap/query_evaluator.h"
-#include "broker/logins/web_url.h"
+#include "cluster/outbound/url.h"
 #include "protocol/base/assert.h"
 
 #include <algorithm>
@@ -42,8 +42,10 @@ void check(ByteView text) {
     ASSERT(reply.reason.find(claimed.password) == Bytes::npos);
     if (const auto target = redirect_target("https://host/a?b", text))
         ASSERT(target->starts_with("https://host/"));
-    if (const auto url = split_url(text))
-        ASSERT(text.ends_with(Bytes(url->host).append(url->port).append(url->rest)));
+    if (const auto url = parse_url(text))
+        ASSERT(
+            text.starts_with(url->scheme) && text.ends_with(url->query) &&
+            text.contains(Bytes(url->address).append(url->path)));
 }
 
 }  // namespace

@@ -1,6 +1,6 @@
 #include "tests/simulation/stomp_client.h"
 
-#include "broker/net/peer/peer_socket.h"
+#include "cluster/outbound/address.h"
 #include "protocol/base/owned_fd.h"
 #include "protocol/stomp/frame_decoder.h"
 
@@ -48,7 +48,7 @@ private:
     void dial() {
         heard_at_ = platform_.now;
         const Node& node = nodes_[platform_.below(nodes_.size())];
-        socket_ = OwnedFd(dial_peer("127.0.0.1", node.host.port(kStompService)));
+        socket_ = start_connect("127.0.0.1", node.host.port(kStompService));
         if (socket_.get() >= 0) send("CONNECT\naccept-version:1.2\nlogin:guest\npasscode:guest\n");
     }
 

@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <csignal>
 #include <initializer_list>
+#include <optional>
 #include <utility>
 
 namespace lvt::broker {
@@ -75,14 +76,22 @@ void MainLoop::report_ready() {
     loop_.post([this] { on_ready_(); });
 }
 
-void MainLoop::wait_for_stop(std::function<void()> on_ready) {
-    on_ready_ = std::move(on_ready);
+void MainLoop::wait_for_stop(
+    const std::function<void()>& on_ready, const std::function<void()>& on_late) {
+    constexpr Milliseconds kReadyPatience{10'000};
+    std::optional<LoopTimer> late(std::in_place, loop_, on_late);
+    late->arm_at_latest(kReadyPatience, Milliseconds(0));
+    on_ready_ = [&] {
+        late.reset();
+        on_ready();
+    };
     const auto input = std::make_shared<Input>(*this);
     if (input_ >= 0) input->start();
     mask_handled_signals(SIG_UNBLOCK);
     loop_.run_until([this] { return std::exchange(stop_requested_, false); });
     mask_handled_signals(SIG_BLOCK);
     input->stop();
+    on_ready_ = [] {};
 }
 
 }  // namespace lvt::broker

@@ -20,8 +20,9 @@ public:
     void request_stop();
     /// Makes wait_for_stop() call its `on_ready`. Any thread may call it.
     void report_ready();
-    /// Returns after SIGTERM, SIGINT, request_stop() or the end of the input.
-    void wait_for_stop(std::function<void()> on_ready);
+    /// Returns after SIGTERM, SIGINT, request_stop() or the end of the input. It calls `on_late` if
+    /// report_ready() has not been called within ten seconds.
+    void wait_for_stop(const std::function<void()>& on_ready, const std::function<void()>& on_late);
 
 private:
     class Input;

@@ -116,7 +116,12 @@ Ended serve_once(
         return {complain(with_source(application.error(), config.settings))};
     background.release_caller();
 
-    main_loop.wait_for_stop([&] { announce(**application, recent_log); });
+    main_loop.wait_for_stop(
+        [&] { announce(**application, recent_log); },
+        [&] {
+            // The other nodes may be started only when `systemctl start` has returned on this one.
+            if (wants_cluster(config)) notify_service_manager("READY=1");
+        });
     const bool rejoins = rejoin;
     if (!restart && !rejoins) notify_service_manager("STOPPING=1");
     (*application)->stop();

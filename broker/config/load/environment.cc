@@ -219,12 +219,12 @@ std::optional<std::string> marathon_address(
         discovery::find_mechanism(setting("peer_discovery_backend"));
     const std::string source = setting("marathon.address_source");
     if (!mechanism || mechanism->name != "marathon") return {};
-    if (source == "container_ip") {
-        // Mesos says it where the container has an address of its own. The port is the listener's.
+    if (!source.empty() && source != "host") {
+        // Only Mesos' executor for pods sets this variable. The port is the listener's.
         const std::string address = text_of(environment, "MESOS_CONTAINER_IP");
-        return address.empty() ? std::nullopt : std::optional(address);
+        if (source == "container_ip" && !address.empty()) return address;
+        return text_of(environment, "MESOS_TASK_ID").empty() ? std::nullopt : std::optional("");
     }
-    if (!source.empty() && source != "host") return {};
     std::string port = setting("marathon.static_port");
     const std::string name = setting("marathon.port_name");
     if (port.empty() && !name.empty()) {

@@ -26,7 +26,7 @@ struct EnvironmentSettings {
     const std::map<std::string, std::string>& environment, const std::string& host);
 
 /// HOST:PORT at which a task of Marathon is found, where `formation` (cluster_formation.*) asks for that mechanism: the host port that its keys name, else the
-/// first. Nothing: there is no such task or port, or nodes are found by their containers' addresses.
+/// first. Empty: only Marathon's API has the address. Nothing: there is no such task or port.
 [[nodiscard]] std::optional<std::string> marathon_address(
     const std::map<std::string, std::string>& environment,
     const std::map<std::string, std::string>& formation);

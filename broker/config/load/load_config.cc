@@ -170,8 +170,10 @@ private:
     Result<void> advertise() {
         const auto& formation = config().cluster_formation;
         if (formation.contains("cluster.advertise")) return {};
-        if (const auto task = marathon_address(sources_.environment, formation))
+        if (const auto task = marathon_address(sources_.environment, formation)) {
+            if (task->empty()) return {};
             return assign({"cluster.advertise", *task, "environment HOST", Level::environment});
+        }
         const bool alone = std::ranges::all_of(
             formation, [](const auto& one) { return one.first == "cluster.secret"; });
         const std::string host = config().node_name.substr(config().node_name.find('@') + 1);

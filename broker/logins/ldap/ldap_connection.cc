@@ -83,9 +83,9 @@ LdapConnection::Response LdapConnection::receive(int sent, int id, int type) {
     return response;
 }
 
-Result<void> LdapConnection::open(const std::string& host, const ServerAddress& address) {
+Result<void> LdapConnection::open(const std::string& host, const std::string& address) {
     socket_failure_.clear();
-    LVT_TRY(socket_.connect(address));
+    LVT_TRY(socket_.connect(address, servers_.settings().port));
     if (const int code = library_.init_fd(socket_.fd(), LDAP_PROTO_EXT, nullptr, &handle_)) {
         handle_ = nullptr;
         return Error{ErrorKind::io, library_.err2string(code)};

@@ -21,7 +21,7 @@ public:
     /// All later calls together may take this long.
     void set_timeout(Milliseconds timeout) { socket_.set_timeout(timeout); }
     /// `address` is one of `host`. A failure must be followed by close().
-    [[nodiscard]] Result<void> open(const std::string& host, const ServerAddress& address);
+    [[nodiscard]] Result<void> open(const std::string& host, const std::string& address);
     bool is_open() const { return handle_ != nullptr; }
     void close();
     /// Makes the current call and all later ones fail. Any thread may call it.

@@ -10,8 +10,9 @@ namespace {
 
 constexpr Milliseconds kLdapSilenceMax{2000};
 
-BackendTls with_authorities(BackendTls tls, const LdapLibrary& library) {
+ClientTls like_libldap(ClientTls tls, const LdapLibrary& library) {
     if (tls.cacertfile.empty()) tls.cacertfile = library.system_ca_file;
+    tls.accepts_old_servers = true;
     return tls;
 }
 
@@ -20,7 +21,7 @@ BackendTls with_authorities(BackendTls tls, const LdapLibrary& library) {
 LdapServers::LdapServers(const LdapLibrary& library, LdapSettings settings)
     : library_(library),
       settings_(std::move(settings)),
-      tls_(with_authorities(settings_.tls, library)) {}
+      tls_(like_libldap(settings_.tls, library)) {}
 
 void LdapServers::note_request(const std::string& address) {
     const std::lock_guard lock(mutex_);

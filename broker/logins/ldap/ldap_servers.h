@@ -19,7 +19,7 @@ public:
     const LdapSettings& settings() const { return settings_; }
     SharedTlsContext& tls() { return tls_; }
 
-    // These functions take ServerAddress::text.
+    // These functions take a numeric address.
 
     void note_request(const std::string& address);
     void note_answer(const std::string& address);

@@ -31,7 +31,7 @@ std::optional<LdapIdentity> read_identity(SettingReader& reader, const std::stri
     return identity;
 }
 
-void read_tls_versions(SettingReader& reader, BackendTls& out) {
+void read_tls_versions(SettingReader& reader, ClientTls& out) {
     constexpr std::pair<ByteView, int> kVersions[] = {
         {"tlsv1", TLS1_VERSION},
         {"tlsv1.1", TLS1_1_VERSION},

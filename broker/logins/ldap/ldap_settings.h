@@ -20,7 +20,7 @@ struct LdapSettings {
     std::vector<std::string> servers;
     std::uint16_t port = 389;
     Security security = Security::none;
-    BackendTls tls;
+    ClientTls tls;
     std::size_t connections_max = 64;
     /// This limits a whole login or permission check, on each server.
     Milliseconds timeout{5000};

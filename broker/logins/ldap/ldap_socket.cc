@@ -1,10 +1,9 @@
 #include "broker/logins/ldap/ldap_socket.h"
 
+#include "cluster/outbound/address.h"
 #include "protocol/base/text.h"
 
-#include <arpa/inet.h>
 #include <fmt/format.h>
-#include <netdb.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <openssl/err.h>
@@ -46,15 +45,7 @@ private:
     sigset_t before_{};
 };
 
-using AddressList = std::unique_ptr<addrinfo, void (*)(addrinfo*)>;
-
 Error socket_error(int number) { return {ErrorKind::io, std::generic_category().message(number)}; }
-
-bool is_numeric_host(const std::string& host) {
-    in6_addr ignored{};
-    return ::inet_pton(AF_INET, host.c_str(), &ignored) == 1 ||
-           ::inet_pton(AF_INET6, host.c_str(), &ignored) == 1;
-}
 
 /// As in libldap, the subject's common name counts even beside alternative names, and a wildcard
 /// may be followed by a single label, as in "*.corp".
@@ -65,19 +56,14 @@ bool certificate_names(X509* certificate, const std::string& name) {
     };
     const std::size_t dot = name.find('.');
     return X509_check_ip_asc(certificate, name.c_str(), 0) == 1 || has(name) ||
-           (dot != std::string::npos && !is_numeric_host(name) && has('*' + name.substr(dot)));
+           (dot != std::string::npos && !is_address(name) && has('*' + name.substr(dot)));
 }
 
 /// libldap expects this name of a server on "localhost", so existing certificates may have only it.
 std::string machine_name() {
     char name[HOST_NAME_MAX + 1] = {};
     ::gethostname(name, HOST_NAME_MAX);
-    addrinfo hints{};
-    hints.ai_flags = AI_CANONNAME;
-    addrinfo* first = nullptr;
-    if (::getaddrinfo(name, nullptr, &hints, &first) != 0) return name;
-    const AddressList owner(first, ::freeaddrinfo);
-    return first->ai_canonname ? first->ai_canonname : name;
+    return canonical_host_name(name);
 }
 
 Result<void> check_server_name(const SSL* ssl, const std::string& name) {
@@ -90,25 +76,6 @@ Result<void> check_server_name(const SSL* ssl, const std::string& name) {
 }
 
 }  // namespace
-
-Result<std::vector<ServerAddress>> resolve_server(const std::string& host, std::uint16_t port) {
-    addrinfo hints{};
-    hints.ai_socktype = SOCK_STREAM;
-    addrinfo* first = nullptr;
-    if (const int code = ::getaddrinfo(host.c_str(), std::to_string(port).c_str(), &hints, &first))
-        return Error{ErrorKind::io, ::gai_strerror(code)};
-    const AddressList owner(first, ::freeaddrinfo);
-    std::vector<ServerAddress> addresses;
-    for (const addrinfo* one = first; one; one = one->ai_next) {
-        ServerAddress& address = addresses.emplace_back();
-        address.size = one->ai_addrlen;
-        std::memcpy(&address.binary, one->ai_addr, address.size);
-        char text[NI_MAXHOST] = {};
-        ::getnameinfo(one->ai_addr, address.size, text, sizeof text, nullptr, 0, NI_NUMERICHOST);
-        address.text = text;
-    }
-    return addresses;
-}
 
 void LdapSocket::set_timeout(Milliseconds timeout) { deadline_ = clock_.now().monotonic + timeout; }
 
@@ -124,24 +91,19 @@ Result<void> LdapSocket::await(short events) const {
     }
 }
 
-Result<void> LdapSocket::connect(const ServerAddress& address) {
+Result<void> LdapSocket::connect(const std::string& address, std::uint16_t port) {
     close();
     {
         // An interruption can only end an attempt that has begun.
         const std::lock_guard lock(mutex_);
         if (is_interrupted_) return Error{ErrorKind::io, "interrupted"};
-        fd_ = ::socket(address.binary.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+        fd_ = start_connect(address, port).release();
         if (fd_ < 0) return socket_error(errno);
-        const auto* const binary = reinterpret_cast<const sockaddr*>(&address.binary);
-        if (::connect(fd_, binary, address.size) != 0 && errno != EINPROGRESS)
-            return socket_error(errno);
     }
     const int on = 1;
     ::setsockopt(fd_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
     LVT_TRY(await(POLLOUT));
-    int error = 0;
-    socklen_t size = sizeof error;
-    if (::getsockopt(fd_, SOL_SOCKET, SO_ERROR, &error, &size) != 0) error = errno;
+    const int error = connect_error(fd_);
     return error == 0 ? Result<void>() : socket_error(error);
 }
 
@@ -171,15 +133,16 @@ Result<std::size_t> LdapSocket::complete_plain(short events, Call call) {
 }
 
 Result<void> LdapSocket::start_tls(
-    SharedTlsContext& context, const BackendTls& tls, const std::string& host) {
+    SharedTlsContext& context, const ClientTls& tls, const std::string& host) {
     const auto shared = context.get();
     if (shared.has_error()) return shared.error();
     ssl_ = SSL_new(shared->get());
     if (!ssl_ || SSL_set_fd(ssl_, fd_) != 1)
         return Error{ErrorKind::io, take_tls_error("no memory for TLS")};
+    SSL_set_mode(ssl_, SSL_MODE_RELEASE_BUFFERS);
     const std::string& name = tls.server_name.empty() ? host : tls.server_name;
     // RFC 6066 allows no address as the indicated name.
-    if (tls.verify_host && !is_numeric_host(name)) SSL_set_tlsext_host_name(ssl_, name.c_str());
+    if (tls.verify_host && !is_address(name)) SSL_set_tlsext_host_name(ssl_, name.c_str());
     if (const auto done = complete_tls([this] { return SSL_connect(ssl_); }); done.has_error()) {
         const long verdict = SSL_get_verify_result(ssl_);
         if (!tls.verify_peer || verdict == X509_V_OK) return done.error();

@@ -4,25 +4,12 @@
 // replaces the name "localhost", so this class does that work.
 #pragma once
 
-#include "broker/logins/tls_context.h"
+#include "cluster/outbound/client_tls.h"
 #include "protocol/base/clock.h"
-
-#include <sys/socket.h>
 
 struct ssl_st;
 
 namespace lvt::broker {
-
-struct ServerAddress {
-    sockaddr_storage binary{};
-    socklen_t size = 0;
-    /// This is the numeric form, without the port.
-    std::string text;
-};
-
-/// It blocks, and fails with `io`.
-[[nodiscard]] Result<std::vector<ServerAddress>> resolve_server(
-    const std::string& host, std::uint16_t port);
 
 /// The functions fail with `io`.
 class LdapSocket {
@@ -34,10 +21,11 @@ public:
 
     /// All later calls together may take this long.
     void set_timeout(Milliseconds timeout);
-    [[nodiscard]] Result<void> connect(const ServerAddress& address);
+    /// `address` is numeric.
+    [[nodiscard]] Result<void> connect(const std::string& address, std::uint16_t port);
     /// `host` is the server's name as it is configured.
     [[nodiscard]] Result<void> start_tls(
-        SharedTlsContext& context, const BackendTls& tls, const std::string& host);
+        SharedTlsContext& context, const ClientTls& tls, const std::string& host);
     /// These two return the number of bytes, which is not 0.
     [[nodiscard]] Result<std::size_t> read(void* data, std::size_t size);
     [[nodiscard]] Result<std::size_t> write(const void* data, std::size_t size);

@@ -3,6 +3,7 @@
 #include "broker/logins/ldap/ldap_connection.h"
 #include "broker/logins/ldap/ldap_library.h"
 #include "broker/logins/ldap/query_evaluator.h"
+#include "cluster/outbound/address.h"
 #include "protocol/base/log_text.h"
 
 #include <fmt/format.h>
@@ -67,7 +68,7 @@ private:
     using Attempt = std::function<Result<ServiceReply>()>;
     struct Server {
         std::string host;
-        ServerAddress address;
+        std::string address;
     };
 
     /// Tries the open connection, which the server may have closed, and then each address of each
@@ -75,24 +76,24 @@ private:
     ServiceReply on_any_server(const Attempt& attempt) {
         LdapFailures failures;
         std::string timed_out;
-        if (connection_.is_open() && !servers_->is_silent(server_.address.text)) {
+        if (connection_.is_open() && !servers_->is_silent(server_.address)) {
             if (auto reply = on_server(server_, attempt, failures)) return std::move(*reply);
             if (failures.ends_with_timeout())
-                timed_out = server_.address.text;
+                timed_out = server_.address;
             else
                 failures = {};
         }
         connection_.close();
         std::vector<Server> silent;
         for (const std::string& host : settings_.servers) {
-            const auto addresses = resolve_server(host, settings_.port);
+            const auto addresses = resolve_host(host);
             if (addresses.has_error()) {
                 failures.add(host, addresses.error());
                 continue;
             }
-            for (const ServerAddress& address : *addresses) {
-                if (address.text == timed_out) continue;
-                if (servers_->is_silent(address.text))
+            for (const std::string& address : *addresses) {
+                if (address == timed_out) continue;
+                if (servers_->is_silent(address))
                     silent.push_back({host, address});
                 else if (auto reply = on_server({host, address}, attempt, failures))
                     return std::move(*reply);
@@ -110,12 +111,12 @@ private:
         const Server& server, const Attempt& attempt, LdapFailures& failures) {
         server_ = server;
         connection_.set_timeout(settings_.timeout);
-        servers_->note_request(server.address.text);
+        servers_->note_request(server.address);
         Result<void> ready;
         if (!connection_.is_open()) ready = connection_.open(server.host, server.address);
         Result<ServiceReply> reply = ready.has_value() ? attempt() : ready.error();
         if (reply.has_value() || reply.error().kind != ErrorKind::io)
-            servers_->note_answer(server.address.text);
+            servers_->note_answer(server.address);
         if (reply.has_value()) return std::move(*reply);
         // The next server may not know yet that this one has locked the account.
         const bool is_locked = reply.error().kind == ErrorKind::unsupported && !refuses_all_binds();

@@ -2,8 +2,8 @@
 
 #include "broker/config/host/port_owner.h"
 #include "broker/net/io/socket_address.h"
+#include "cluster/outbound/address.h"
 
-#include <netdb.h>
 #include <netinet/in.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -26,13 +26,6 @@ constexpr Milliseconds kDescriptorRetry{100};
 /// Refused connections are told of anew when this part of the descriptors was free meanwhile.
 constexpr int kRoomAgain = 16;
 
-struct AddressList {
-    addrinfo* first = nullptr;
-    ~AddressList() {
-        if (first) ::freeaddrinfo(first);
-    }
-};
-
 Error cannot_listen(ErrorKind kind, const std::string& where, std::uint16_t port, int reason) {
     std::string text = fmt::format("cannot listen on {}: {}", where, std::strerror(reason));
     if (reason == EADDRINUSE)
@@ -41,19 +34,18 @@ Error cannot_listen(ErrorKind kind, const std::string& where, std::uint16_t port
 }
 
 /// An open, bound, listening socket or -1 with errno set.
-int listen_on(const addrinfo& address, const ListenerOptions& options) {
-    const int fd = ::socket(
-        address.ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, address.ai_protocol);
+int listen_on(const SocketAddress& address, const ListenerOptions& options) {
+    const int fd = ::socket(address.family(), SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd < 0) return -1;
     if (options.sockets) set_options(fd, *options.sockets);
     const int on = 1;
     const int off = 0;
     ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
-    if (address.ai_family == AF_INET6) {
+    if (address.family() == AF_INET6) {
         const bool any = options.host == "::";
         ::setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, any ? &off : &on, sizeof on);
     }
-    if (::bind(fd, address.ai_addr, address.ai_addrlen) == 0 &&
+    if (::bind(fd, address.get(), address.size) == 0 &&
         (options.late || ::listen(fd, options.backlog) == 0))
         return fd;
     const int saved = errno;
@@ -63,19 +55,17 @@ int listen_on(const addrinfo& address, const ListenerOptions& options) {
 }
 
 Result<int> open_listening(const ListenerOptions& options) {
-    addrinfo hints{};
-    hints.ai_socktype = SOCK_STREAM;
-    hints.ai_flags = AI_PASSIVE | AI_NUMERICSERV;
-    AddressList list;
-    const std::string port = std::to_string(options.port);
     const std::string where = host_and_port(options.host, options.port);
-    if (const int code = ::getaddrinfo(options.host.c_str(), port.c_str(), &hints, &list.first))
+    const Result<std::vector<std::string>> addresses = resolve_host(options.host);
+    if (addresses.has_error())
         return Error{
             ErrorKind::invalid,
-            fmt::format("cannot listen on {}: {}", where, ::gai_strerror(code))};
+            fmt::format("cannot listen on {}: {}", where, addresses.error().message)};
     int reason = EADDRNOTAVAIL;
-    for (const addrinfo* one = list.first; one; one = one->ai_next) {
-        const int fd = listen_on(*one, options);
+    for (const std::string& one : *addresses) {
+        const std::optional<SocketAddress> address = SocketAddress::of(one, options.port);
+        if (!address) continue;
+        const int fd = listen_on(*address, options);
         if (fd >= 0) return fd;
         reason = errno;
     }

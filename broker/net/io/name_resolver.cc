@@ -1,93 +1,97 @@
 #include "broker/net/io/name_resolver.h"
 
-#include "broker/net/io/socket_address.h"
 #include "storage/named_thread.h"
 
-#include <netdb.h>
-#include <sys/socket.h>
-
-#include <algorithm>
-#include <condition_variable>
 #include <deque>
+#include <map>
 #include <mutex>
+#include <set>
+#include <system_error>
+#include <thread>
 #include <utility>
 
 namespace lvt::broker {
 
-/// The state is shared with the thread, which may outlive the resolver.
-struct NameResolver::State {
+/// The threads share the state, because they may outlive the resolver.
+struct NameResolver::State : std::enable_shared_from_this<State> {
+    struct Lookup {
+        std::vector<Resolved> callbacks;
+        std::thread thread;
+    };
+
+    State(EventLoop& on, HostLookup with) : look_up(std::move(with)), loop(&on) {}
+
+    void start_queued() {
+        while (!queued.empty() && lookups.size() - queued.size() < kLookupsMax) {
+            const std::string host = std::move(queued.front());
+            queued.pop_front();
+            try {
+                lookups[host].thread =
+                    named_thread("names", [self = shared_from_this(), host] { self->run(host); });
+            } catch (const std::system_error&) {
+                report(host, {});
+            }
+        }
+    }
+
+    void run(const std::string& host) {
+        Result<std::vector<std::string>> found = look_up(host);
+        report(host, found.has_value() ? std::move(*found) : std::vector<std::string>());
+    }
+
+    void report(const std::string& host, std::vector<std::string> addresses) {
+        const std::lock_guard lock(mutex);
+        if (!loop) return;
+        ended.insert(host);
+        loop->post([self = shared_from_this(), host, addresses = std::move(addresses)] {
+            self->finish(host, addresses);
+        });
+    }
+
+    void finish(const std::string& host, const std::vector<std::string>& addresses) {
+        auto entry = lookups.extract(host);
+        if (!entry) return;
+        if (entry.mapped().thread.joinable()) entry.mapped().thread.join();
+        {
+            const std::lock_guard lock(mutex);
+            ended.erase(host);
+        }
+        start_queued();
+        for (const Resolved& done : entry.mapped().callbacks) done(addresses);
+    }
+
+    const HostLookup look_up;
+    std::map<std::string, Lookup> lookups;
+    /// These lookups have no thread yet.
+    std::deque<std::string> queued;
+    /// It guards the two members below.
     std::mutex mutex;
-    std::condition_variable changed;
-    EventLoop* loop = nullptr;                          // guarded by mutex; null after stop()
-    bool looking_up = false;                            // guarded by mutex
-    std::deque<std::pair<std::string, Resolved>> open;  // guarded by mutex
+    /// It is null once the resolver is destroyed.
+    EventLoop* loop;
+    /// The threads of these lookups no longer block.
+    std::set<std::string> ended;
 };
 
-NameResolver::NameResolver(EventLoop& loop, LookUp look_up) : state_(std::make_shared<State>()) {
-    state_->loop = &loop;
-    thread_ = named_thread(
-        "names", [state = state_, look_up = std::move(look_up)] { run(state, look_up); });
-}
+NameResolver::NameResolver(EventLoop& loop, HostLookup look_up)
+    : state_(std::make_shared<State>(loop, std::move(look_up))) {}
 
-NameResolver::~NameResolver() { stop(); }
-
-void NameResolver::resolve(std::string host, Resolved done) {
+NameResolver::~NameResolver() {
     const std::lock_guard lock(state_->mutex);
-    if (!state_->loop) return;
-    state_->open.emplace_back(std::move(host), std::move(done));
-    state_->changed.notify_all();
-}
-
-void NameResolver::stop() {
-    if (!thread_.joinable()) return;
-    std::unique_lock lock(state_->mutex);
     state_->loop = nullptr;
-    const auto dropped = std::exchange(state_->open, {});
-    const bool blocked = state_->looking_up;
-    state_->changed.notify_all();
-    lock.unlock();
-    if (blocked)
-        thread_.detach();
-    else
-        thread_.join();
-}
-
-void NameResolver::run(const std::shared_ptr<State>& state, const LookUp& look_up) {
-    std::unique_lock lock(state->mutex);
-    while (true) {
-        state->changed.wait(lock, [&] { return !state->loop || !state->open.empty(); });
-        if (!state->loop) return;
-        // The callback stays in the queue, so that stop() can destroy it on its own thread.
-        const std::string host = state->open.front().first;
-        state->looking_up = true;
-        lock.unlock();
-        std::vector<std::string> found = look_up(host);
-        lock.lock();
-        state->looking_up = false;
-        // The loop stays alive while the lock is held.
-        if (!state->loop) return;
-        Resolved done = std::move(state->open.front().second);
-        state->open.pop_front();
-        state->loop->post([done = std::move(done), found = std::move(found)] { done(found); });
+    for (auto& [host, lookup] : std::exchange(state_->lookups, {})) {
+        if (!lookup.thread.joinable()) continue;
+        if (state_->ended.contains(host))
+            lookup.thread.join();
+        else
+            lookup.thread.detach();
     }
 }
 
-std::vector<std::string> NameResolver::system_addresses(const std::string& host) {
-    std::vector<std::string> found;
-    addrinfo hints{};
-    hints.ai_socktype = SOCK_STREAM;
-    addrinfo* list = nullptr;
-    if (::getaddrinfo(host.c_str(), nullptr, &hints, &list) != 0) return found;
-    for (const addrinfo* one = list; one; one = one->ai_next) {
-        sockaddr_storage storage{};
-        std::copy_n(
-            reinterpret_cast<const char*>(one->ai_addr),
-            one->ai_addrlen,
-            reinterpret_cast<char*>(&storage));
-        found.push_back(socket_end(storage).address);
-    }
-    ::freeaddrinfo(list);
-    return found;
+void NameResolver::resolve(const std::string& host, Resolved done) {
+    const auto [lookup, is_new] = state_->lookups.try_emplace(host);
+    lookup->second.callbacks.push_back(std::move(done));
+    if (is_new) state_->queued.push_back(host);
+    state_->start_queued();
 }
 
 }  // namespace lvt::broker

@@ -4,10 +4,6 @@
 #include "broker/net/io/socket_address.h"
 #include "broker/net/peer/peer_transport.h"
 
-#include <sys/socket.h>
-
-#include <cstring>
-
 namespace lvt::broker {
 
 struct PeerTransport::Connection final : LinkDriver {
@@ -25,7 +21,6 @@ struct PeerTransport::Connection final : LinkDriver {
         return std::static_pointer_cast<Connection>(shared_from_this());
     }
 
-    void start() { connecting ? socket().wait_writable(self()) : open(); }
     /// Finds out whether the link uses TLS, and performs the handshake.
     void open() {
         switch (stream().open()) {
@@ -47,20 +42,7 @@ struct PeerTransport::Connection final : LinkDriver {
     }
     void on_writable() override {
         if (opened) return LinkDriver::on_writable();
-        if (is_closed()) return;
-        if (connecting) {
-            int error = 0;
-            socklen_t size = sizeof error;
-            ::getsockopt(socket().fd(), SOL_SOCKET, SO_ERROR, &error, &size);
-            if (error != 0) {
-                end(std::strerror(error));
-                return transport.note_failure(address, error);
-            }
-            // A spurious wake-up can come while the connection is still being made.
-            if (remote_end(socket().fd()).port == 0) return socket().wait_writable(self());
-            connecting = false;
-        }
-        open();
+        if (!is_closed()) open();
     }
     void on_readable() override {
         if (opened) return LinkDriver::on_readable();
@@ -85,7 +67,7 @@ struct PeerTransport::Connection final : LinkDriver {
     }
     /// Returns true if TLS is optional and has failed on this link.
     bool may_fall_back() {
-        return dialer && !connecting && stream().encrypted() && !link().ready() &&
+        return dialer && stream().encrypted() && !link().ready() &&
                transport.options_.tls.mode == LinkTlsMode::optional;
     }
     void end(const std::string& reason) {
@@ -98,7 +80,6 @@ struct PeerTransport::Connection final : LinkDriver {
     const bool dialer;
     /// This is the peer's address, such as "127.0.0.1:25672".
     const std::string peer;
-    bool connecting = false;
     /// open() is done.
     bool opened = false;
     /// PeerTransport::open() has dialled this link.
@@ -106,8 +87,6 @@ struct PeerTransport::Connection final : LinkDriver {
     /// This counts the frames that were passed on.
     std::uint64_t frames = 0;
     Address address;
-    /// This is the numeric host that was dialled for `address`.
-    std::string host;
     /// This says why a link that was to be encrypted is not.
     std::string plain_because;
     Milliseconds due{0};

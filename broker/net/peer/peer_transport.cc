@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <cstring>
 #include <deque>
+#include <ranges>
 
 namespace lvt::broker {
 namespace {
@@ -27,9 +28,8 @@ constexpr Milliseconds kComplaintInterval{60'000};
 /// To one address: what waits, and when it may be dialled again.
 struct PeerTransport::Route {
     std::shared_ptr<Connection> connection;
-    /// Being resolved.
-    bool resolving = false;
-    std::deque<std::string> numeric;
+    /// A link is being made, or is in use.
+    bool is_dialled = false;
     std::deque<std::pair<FrameType, storage::Spread>> waiting;
     Milliseconds not_before{0};
     Milliseconds wait{0};
@@ -52,11 +52,15 @@ void PeerTransport::close() {
     closed_ = true;
     for (const auto& [number, connection] : links_) connection->close();
     links_.clear();
+    dials_.clear();
     routes_.clear();
 }
 
 void PeerTransport::set_isolated(bool isolated) {
     isolated_ = isolated;
+    if (isolated)
+        for (const auto number : dials_ | std::views::keys | std::ranges::to<std::vector>())
+            drop(number, "this node is isolated");
     while (isolated && !links_.empty()) drop(links_.begin()->first, "this node is isolated");
     for (auto& [address, route] : routes_) route.not_before = route.wait = Milliseconds{0};
 }
@@ -117,7 +121,7 @@ void PeerTransport::adopt(int fd) {
     unauthenticated_.add(connection->number, remote.address);
     make_room(now);
     timer_.arm_at_latest(now + kPeerLookInterval, now);
-    connection->start();
+    connection->open();
 }
 
 /// Who has not proved to be a peer keeps none of them out.
@@ -148,7 +152,11 @@ void PeerTransport::send(
         return route.connection->send(type, payload);
     if (route.waiting.size() >= kWaitingMax) route.waiting.pop_front();
     route.waiting.emplace_back(type, std::move(payload));
-    if (!route.connection && !route.resolving) dial(address, route);
+    if (route.is_dialled) return;
+    // The frame would be out of date at the next dial.
+    if (clock_.now().monotonic < route.not_before) return route.waiting.clear();
+    route.is_dialled = true;
+    dial(address, false);
 }
 
 void PeerTransport::reply(std::uint64_t link, FrameType type, const storage::Spread& payload) {
@@ -177,131 +185,83 @@ bool PeerTransport::is_backed_up(std::uint64_t link) const {
 
 void PeerTransport::drop(std::uint64_t link, const std::string& reason) {
     const auto found = links_.find(link);
-    if (found == links_.end()) return;
+    if (found == links_.end()) return fail_dial(link, reason);
+    dials_.erase(link);
     const auto connection = found->second;
     connection->end(reason);
 }
 
 std::uint64_t PeerTransport::open(const std::string& host, std::uint16_t port) {
+    return dial({host, port}, true);
+}
+
+std::uint64_t PeerTransport::dial(const Address& address, bool alone) {
     const std::uint64_t number = next_link_++;
-    const Address address{host, port};
-    // Not before the caller knows the number.
-    loop_.post([this, address, number] {
-        if (closed_) return;
-        if (is_numeric_host(address.first)) return open_to(address, number, address.first);
-        hooks_.resolve(address.first, [this, address, number](std::vector<std::string> found) {
-            if (closed_) return;
-            if (!found.empty()) return open_to(address, number, found.front());
-            if (hooks_.on_closed) hooks_.on_closed(number);
-        });
-    });
+    if (closed_) return number;
+    dials_[number] = {.dial = nullptr, .address = address, .alone = alone};
+    if (isolated_)
+        loop_.post([this, number] { fail_dial(number, std::strerror(ENETUNREACH)); });
+    else
+        dials_[number].dial = Dial::start(
+            loop_,
+            hooks_.resolve,
+            {address.first, address.second, options_.dial_timeout},
+            [this, number](Dial::Outcome outcome) { on_dialled(number, std::move(outcome)); });
     return number;
 }
 
-void PeerTransport::open_to(const Address& address, std::uint64_t number, const std::string& host) {
-    const auto connection = begin(address, host, number, true);
-    if (!connection) {
-        const int reason = errno;
-        if (hooks_.on_closed) hooks_.on_closed(number);
-        return note_failure(address, reason);
+void PeerTransport::on_dialled(std::uint64_t number, Dial::Outcome outcome) {
+    Dialling& dialling = dials_.at(number);
+    const Address address = dialling.address;
+    if (!outcome.failure.empty()) {
+        fail_dial(number, outcome.failure);
+        const auto route = routes_.find(address);
+        const bool is_connected = route != routes_.end() && route->second.connection;
+        if (outcome.is_refused && !is_connected && hooks_.on_refused && !closed_)
+            hooks_.on_refused(address.first, address.second);
+        return;
     }
-    connection->alone = true;
-    connection->start();
-}
-
-std::shared_ptr<PeerTransport::Connection> PeerTransport::begin(
-    const Address& address, const std::string& host, std::uint64_t number, bool encrypted) {
-    if (isolated_) {
-        errno = ENETUNREACH;
-        return nullptr;
-    }
-    const int fd = dial_peer(host, address.second);
-    if (fd < 0) return nullptr;
-    auto connection = std::make_shared<Connection>(
+    enable_peer_keepalive(outcome.socket.get());
+    const auto tls = dialling.plain_because.empty() ? options_.tls.context : nullptr;
+    const auto connection = std::make_shared<Connection>(
         *this,
         number,
-        new_link(fd, LinkStream::Side::dials, encrypted ? options_.tls.context : nullptr),
+        new_link(outcome.socket.release(), LinkStream::Side::dials, tls),
         true,
         host_and_port(address.first, address.second));
-    connection->connecting = true;
     connection->address = address;
-    connection->host = host;
+    connection->alone = dialling.alone;
+    connection->plain_because = std::exchange(dialling.plain_because, {});
     const Milliseconds now = clock_.now().monotonic;
-    connection->due = now + options_.dial_timeout;
+    connection->due = now + options_.handshake_timeout;
     links_[number] = connection;
+    if (!dialling.alone) routes_[address].connection = connection;
     timer_.arm_at_latest(now + kPeerLookInterval, now);
-    return connection;
+    connection->open();
+}
+
+void PeerTransport::fail_dial(std::uint64_t number, const std::string& reason) {
+    const auto entry = dials_.extract(number);
+    if (!entry) return;
+    const Dialling& dialling = entry.mapped();
+    if (!dialling.alone) return complain(dialling.address, routes_[dialling.address], reason);
+    if (hooks_.on_closed) hooks_.on_closed(number);
 }
 
 void PeerTransport::fall_back(
     const std::shared_ptr<Connection>& failed, const std::string& reason) {
     failed->close();
-    const auto connection = begin(failed->address, failed->host, failed->number, false);
-    if (!connection) {
-        const int error = errno;
-        on_closed(failed, std::strerror(error));
-        return note_failure(failed->address, error);
-    }
-    connection->alone = failed->alone;
-    connection->plain_because = reason;
-    const auto route = routes_.find(failed->address);
-    if (route != routes_.end() && route->second.connection == failed)
-        route->second.connection = connection;
-    connection->start();
-}
-
-void PeerTransport::dial(const Address& address, Route& route) {
-    const Milliseconds now = clock_.now().monotonic;
-    if (now < route.not_before) {
-        // Old news by then.
-        route.waiting.clear();
-        return;
-    }
-    if (!route.numeric.empty()) return connect_to(address, route);
-    if (is_numeric_host(address.first)) {
-        route.numeric = {address.first};
-        return connect_to(address, route);
-    }
-    route.resolving = true;
-    hooks_.resolve(address.first, [this, address](std::vector<std::string> found) {
-        if (closed_) return;
-        Route& waiting = routes_[address];
-        waiting.resolving = false;
-        waiting.numeric.assign(found.begin(), found.end());
-        if (found.empty())
-            complain(address, waiting, "its name has no address");
-        else
-            connect_to(address, waiting);
-    });
-}
-
-void PeerTransport::connect_to(const Address& address, Route& route) {
-    const std::string host = route.numeric.front();
-    route.numeric.pop_front();
-    const auto connection = begin(address, host, next_link_++, true);
-    if (!connection) {
-        const int reason = errno;
-        complain(address, route, std::strerror(reason));
-        return note_failure(address, reason);
-    }
-    route.connection = connection;
-    connection->start();
-}
-
-void PeerTransport::note_failure(const Address& address, int error) {
-    // It is there under another of its addresses, or that is being tried.
-    const auto route = routes_.find(address);
-    if (route != routes_.end() && route->second.connection) return;
-    if (error == ECONNREFUSED && hooks_.on_refused && !closed_)
-        hooks_.on_refused(address.first, address.second);
+    links_.erase(failed->number);
+    Dialling& dialling = dials_.at(failed->number);
+    dialling.plain_because = reason;
+    dialling.dial->repeat();
 }
 
 /// It cannot be reached now; said once for each reason.
 void PeerTransport::complain(const Address& address, Route& route, std::string reason) {
     const Milliseconds now = clock_.now().monotonic;
     route.connection = nullptr;
-    // Its other addresses, if it has any, without waiting.
-    if (!route.numeric.empty()) return connect_to(address, route);
+    route.is_dialled = false;
     route.waiting.clear();
     route.wait = std::clamp(route.wait * 2, options_.redial_min, options_.redial_max);
     route.not_before = now + route.wait;
@@ -318,6 +278,7 @@ void PeerTransport::on_ready(const std::shared_ptr<Connection>& connection) {
     connection->due = Milliseconds{0};
     unauthenticated_.remove(connection->number);
     if (!connection->dialer) return;
+    dials_.erase(connection->number);
     if (!connection->plain_because.empty()) tell_plain(*connection);
     if (connection->alone) {
         if (hooks_.on_open) hooks_.on_open(connection->number);
@@ -334,20 +295,22 @@ void PeerTransport::on_closed(
     const std::shared_ptr<Connection>& connection, const std::string& reason) {
     if (links_.erase(connection->number) == 0) return;
     unauthenticated_.remove(connection->number);
-    if (hooks_.on_closed && !closed_) hooks_.on_closed(connection->number);
     const auto fault = connection->link().fault();
     if (fault && !connection->dialer) complain_of_dialer(*connection, *fault);
-    if (!connection->dialer || connection->alone) return;
-    const auto route = routes_.find(connection->address);
-    if (route == routes_.end() || route->second.connection != connection) return;
-    if (fault && route->second.complaint != reason)
+    const bool is_routed = connection->dialer && !connection->alone;
+    if (fault && is_routed &&
+        std::exchange(routes_[connection->address].complaint, reason) != reason)
         log_.log(
             LogLevel::warning,
             "cluster: {} is not a peer of this node: {}",
             connection->peer,
             reason);
-    if (fault) route->second.complaint = reason;
-    complain(connection->address, route->second, reason);
+    // Another address of the name may lead to the peer.
+    const auto dialling = dials_.find(connection->number);
+    if (dialling != dials_.end() && dialling->second.dial->resume()) return;
+    dials_.erase(connection->number);
+    if (hooks_.on_closed && !closed_) hooks_.on_closed(connection->number);
+    if (is_routed && !closed_) complain(connection->address, routes_[connection->address], reason);
 }
 
 bool PeerTransport::may_complain(const std::string& peer, cluster::LinkFault fault) {

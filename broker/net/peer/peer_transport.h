@@ -3,6 +3,7 @@
 #pragma once
 
 #include "broker/net/accept/listener.h"
+#include "broker/net/io/dial.h"
 #include "broker/net/io/event_loop.h"
 #include "broker/net/peer/link_driver.h"
 #include "broker/net/peer/links.h"
@@ -34,9 +35,7 @@ public:
     };
     struct Hooks {
         std::function<void(std::uint64_t link, cluster::LinkFrame frame)> on_frame;
-        /// Numeric addresses of a name, later, on the loop's thread; empty: it has none. Not asked for numeric ones.
-        std::function<void(const std::string& host, std::function<void(std::vector<std::string>)>)>
-            resolve;
+        Dial::Resolve resolve;
         /// What open() has asked for is there. May be empty.
         std::function<void(std::uint64_t link)> on_open;
         /// The link is no more, whoever made it; one that open() has asked for may never have been. May be empty.
@@ -89,18 +88,25 @@ public:
 private:
     struct Connection;
     struct Route;
+    /// A link that this node has asked for, until it is authenticated or has failed.
+    struct Dialling {
+        std::shared_ptr<Dial> dial;
+        Address address;
+        /// open() has asked for it, so it belongs to no route.
+        bool alone = false;
+        /// Unless it is empty, the next connection is made without TLS for this reason.
+        std::string plain_because = {};
+    };
 
     DetachedLink new_link(int fd, LinkStream::Side side, std::shared_ptr<TlsContext> tls);
-    void dial(const Address& address, Route& route);
-    void connect_to(const Address& address, Route& route);
-    void open_to(const Address& address, std::uint64_t number, const std::string& host);
-    /// Null where it cannot even begin, with errno.
-    std::shared_ptr<Connection> begin(
-        const Address& address, const std::string& host, std::uint64_t number, bool encrypted);
+    /// Returns the number of the future link.
+    std::uint64_t dial(const Address& address, bool alone);
+    void on_dialled(std::uint64_t number, Dial::Outcome outcome);
+    /// Ends a dial that has no connection.
+    void fail_dial(std::uint64_t number, const std::string& reason);
     /// Dials once more without TLS, under the same number. `reason`: why there can be none.
     void fall_back(const std::shared_ptr<Connection>& failed, const std::string& reason);
     void complain(const Address& address, Route& route, std::string reason);
-    void note_failure(const Address& address, int error);
     void make_room(Milliseconds now);
     /// Once in a while for each peer and fault, whatever else it says.
     bool may_complain(const std::string& peer, cluster::LinkFault fault);
@@ -119,6 +125,7 @@ private:
     LoopTimer timer_;
     std::uint64_t next_link_ = 1;
     std::map<std::uint64_t, std::shared_ptr<Connection>> links_;
+    std::map<std::uint64_t, Dialling> dials_;
     std::map<Address, Route> routes_;
     UnauthenticatedLinks unauthenticated_{kStrangersMax};
     /// Closed to make room, and when that was last told.

@@ -1,7 +1,7 @@
 #include "broker/logins/service_backend.h"
 
 #include "broker/logins/http_user_service.h"
-#include "broker/logins/web_url.h"
+#include "cluster/outbound/url.h"
 
 #include <gtest/gtest.h>
 

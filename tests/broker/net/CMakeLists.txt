@@ -5,6 +5,7 @@ leveret_test(leveret_net_test
         accept/listener_test.cc
         lanes/lane_test.cc
         io/event_loop_test.cc
+        io/dial_test.cc
         io/name_resolver_test.cc
         io/socket_options_test.cc
         peer/link_tls_test.cc

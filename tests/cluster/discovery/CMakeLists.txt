@@ -1,8 +1,8 @@
 leveret_test(discovery_test
     SOURCES
+        ../outbound/url_test.cc
         autocluster_test.cc
         aws_test.cc
-        consul_client_test.cc
         dcos_login_test.cc
         http_client_test.cc
         mistakes_test.cc

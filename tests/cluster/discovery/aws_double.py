@@ -31,7 +31,12 @@ class Aws(Double):
         self.keys = {}  # id -> (secret, token or None)
         self.instances = []  # dicts: id, name, ip, tags, state, extra (XML)
         self.groups = {}  # name -> (instance ids, desired)
-        self.page = 100
+        self.lifecycle = {}  # instance id -> state in its group, if that is not InService
+        self.weights = {}  # by instance id
+        self.capacity_type = "units"
+        self.busy = 0  # the metadata service answers this many requests with 503
+        self.page = 50
+        self.actions = []
         self.denied = set()  # actions
         self.throttled = 0
         self.refusal = None  # (status, code) of every signed request and of STS
@@ -69,6 +74,7 @@ class Aws(Double):
         else:
             given = request.parameters
         action = given.get("Action", "")
+        self.actions.append(action)
         if action == "AssumeRoleWithWebIdentity":
             return self._web_identity(given)
         refused = self._check_signature(request)
@@ -122,8 +128,9 @@ class Aws(Double):
 
     # EC2 and autoscaling.
 
-    @staticmethod
-    def _matches(instance, given):
+    def _matches(self, instance, given):
+        tags = {**instance["tags"], **{"aws:autoscaling:groupName": name for name, (ids, _)
+                                       in self.groups.items() if instance["id"] in ids}}
         number = 1
         while f"Filter.{number}.Name" in given:
             name = given[f"Filter.{number}.Name"]
@@ -132,7 +139,7 @@ class Aws(Double):
                 wanted.append(given[f"Filter.{number}.Value.{value}"])
                 value += 1
             has = instance["state"] if name == "instance-state-name" else \
-                instance["tags"].get(name.removeprefix("tag:"))
+                tags.get(name.removeprefix("tag:"))
             if has not in wanted:
                 return False
             number += 1
@@ -140,9 +147,9 @@ class Aws(Double):
         return not ids or instance["id"] in ids
 
     def _pages(self, all_of_them, given):
-        start = int(given.get("NextToken", "page-0").removeprefix("page-"))
+        start = int(given.get("NextToken", "0").removeprefix("a+b/c="))
         end = start + self.page
-        return all_of_them[start:end], f"page-{end}" if end < len(all_of_them) else ""
+        return all_of_them[start:end], f"a+b/c={end}" if end < len(all_of_them) else ""
 
     def _DescribeInstances(self, given):
         shown, after = self._pages([one for one in self.instances if self._matches(one, given)], given)
@@ -156,7 +163,7 @@ class Aws(Double):
             f"</tagSet>{one['extra']}</item></instancesSet></item>" for one in shown)
         token = f"<nextToken>{after}</nextToken>" if after else ""
         return 200, ('<?xml version="1.0" encoding="UTF-8"?>'
-                     '<DescribeInstancesResponse xmlns="http://ec2.amazonaws.com/doc/2015-10-01/">'
+                     '<DescribeInstancesResponse xmlns="http://ec2.amazonaws.com/doc/2016-11-15/">'
                      f"<requestId>r</requestId><reservationSet>{items}</reservationSet>{token}"
                      "</DescribeInstancesResponse>")
 
@@ -165,27 +172,42 @@ class Aws(Double):
         return 200, (f'<{action}Response xmlns="http://autoscaling.amazonaws.com/doc/2011-01-01/">'
                      f"<{action}Result>{body}{token}</{action}Result></{action}Response>")
 
+    def _member(self, instance, group):
+        weight = self.weights.get(instance)
+        return (f"<member><InstanceId>{instance}</InstanceId><AutoScalingGroupName>{group}"
+                "</AutoScalingGroupName><LifecycleState>"
+                f"{self.lifecycle.get(instance, 'InService')}</LifecycleState>" +
+                (f"<WeightedCapacity>{weight}</WeightedCapacity>" if weight else "") + "</member>")
+
     def _DescribeAutoScalingInstances(self, given):
-        pairs = [(one, name) for name, (ids, _) in sorted(self.groups.items()) for one in ids]
-        shown, after = self._pages(pairs, given)
-        body = "".join(f"<member><InstanceId>{one}</InstanceId><AutoScalingGroupName>{name}"
-                       "</AutoScalingGroupName><LifecycleState>InService</LifecycleState></member>"
-                       for one, name in shown)
-        return self._autoscaling("DescribeAutoScalingInstances",
-                                 f"<AutoScalingInstances>{body}</AutoScalingInstances>", after)
+        named = [value for name, value in given.items() if name.startswith("InstanceIds.member.")]
+        if len(named) > 50:
+            return error(400, "ValidationError", "The number of instance ids is limited to 50")
+        shown, after = self._pages(
+            [self._member(one, name) for name, (ids, _) in sorted(self.groups.items())
+             for one in ids if not named or one in named], given)
+        return self._autoscaling(
+            "DescribeAutoScalingInstances",
+            f"<AutoScalingInstances>{''.join(shown)}</AutoScalingInstances>", after)
 
     def _DescribeAutoScalingGroups(self, given):
         name = given["AutoScalingGroupNames.member.1"]
-        _, desired = self.groups[name]
+        ids, desired = self.groups[name]
+        members = "".join(self._member(one, name) for one in ids
+                          if not self.lifecycle.get(one, "").startswith("Warmed"))
         return self._autoscaling(
             "DescribeAutoScalingGroups",
             f"<AutoScalingGroups><member><AutoScalingGroupName>{name}</AutoScalingGroupName>"
-            f"<DesiredCapacity>{desired}</DesiredCapacity></member></AutoScalingGroups>")
+            f"<DesiredCapacity>{desired}</DesiredCapacity><DesiredCapacityType>{self.capacity_type}"
+            f"</DesiredCapacityType><Instances>{members}</Instances></member></AutoScalingGroups>")
 
     # Where keys come from.
 
     def _metadata(self, request):
         headers = {name.lower(): value for name, value in request.headers.items()}
+        if self.busy:
+            self.busy -= 1
+            return 503, ""
         if request.path == "/latest/api/token":
             if not self.imds_v2 or request.method != "PUT":
                 return 403, ""
@@ -197,13 +219,15 @@ class Aws(Double):
                 self.imds_v2_only and not token:
             return 401, ""
         role = "/latest/meta-data/iam/security-credentials"
+        if request.path == role:
+            return 301, "", {"Location": role + "/"}
         instance = next((one["id"] for one in self.instances if one["ip"] == request.client),
                         self.instance)
         found = {"/latest/meta-data/placement/region": self.region,
                  "/latest/meta-data/services/domain": self.domain,
                  "/latest/meta-data/placement/availability-zone": self.region + "b",
                  "/latest/meta-data/instance-id": instance,
-                 role: self.role, role + "/": self.role,
+                 role + "/": self.role,
                  f"{role}/{self.role}": self.role_keys}.get(request.path)
         return (200, found) if found else (404, "Not Found")
 
@@ -214,11 +238,16 @@ class Aws(Double):
                             "<Message>said the test</Message></Error></ErrorResponse>")
         if given.get("WebIdentityToken") != self.web_token:
             return error(400, "InvalidIdentityToken", "The token is not valid")
-        keys = self.new_keys("AKWEB", "web-session")
-        return 200, ('<AssumeRoleWithWebIdentityResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/">'
-                     "<AssumeRoleWithWebIdentityResult><Credentials>"
+        return self._role_keys("AssumeRoleWithWebIdentity", "AKWEB")
+
+    def _AssumeRole(self, given):
+        return self._role_keys("AssumeRole", "AK" + given["RoleArn"].rsplit("/", 1)[1])
+
+    def _role_keys(self, action, name):
+        keys = self.new_keys(name, "web-session")
+        return 200, (f'<{action}Response xmlns="https://sts.amazonaws.com/doc/2011-06-15/">'
+                     f"<{action}Result><Credentials>"
                      f"<AccessKeyId>{keys['AccessKeyId']}</AccessKeyId>"
                      f"<SecretAccessKey>{keys['SecretAccessKey']}</SecretAccessKey>"
                      f"<SessionToken>web-session</SessionToken><Expiration>{END}</Expiration>"
-                     "</Credentials></AssumeRoleWithWebIdentityResult>"
-                     "</AssumeRoleWithWebIdentityResponse>")
+                     f"</Credentials></{action}Result></{action}Response>")

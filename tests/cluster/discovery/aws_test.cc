@@ -1,4 +1,3 @@
-#include "cluster/discovery/aws_fault.h"
 #include "cluster/discovery/aws_hostname.h"
 #include "cluster/discovery/aws_identity.h"
 #include "cluster/discovery/aws_region.h"
@@ -60,30 +59,6 @@ TEST(AwsRegion, HasTheDomainOfItsPartition) {
         {"eusc-de-east-1", "amazonaws.eu"},
         {"moon-1", ""}};
     for (const auto& [region, domain] : regions) EXPECT_EQ(domain_of_region(region), domain);
-}
-
-TEST(AwsFault, TheCodeIsFoundInBothForms) {
-    EXPECT_EQ(
-        aws_error_code("<?xml version=\"1.0\"?><Response><Errors><Error><Code>a</Code></Error>"
-                       "</Errors></Response>"),
-        "a");
-    EXPECT_EQ(aws_error_code("<ErrorResponse><Error><Code>b</Code></Error></ErrorResponse>"), "b");
-    EXPECT_EQ(aws_error_code("Not Found"), "");
-}
-
-TEST(AwsFault, AClockThatIsNotSetYetPasses) {
-    const auto failure = [](const char* message) {
-        return aws_fault(
-                   "x",
-                   {403,
-                    std::string("<ErrorResponse><Error><Code>SignatureDoesNotMatch</Code>"
-                                "<Message>") +
-                        message + "</Message></Error></ErrorResponse>",
-                    {}})
-            .failure;
-    };
-    EXPECT_EQ(failure("Signature expired: 20200101T000000Z is now earlier"), Failure::transient);
-    EXPECT_EQ(failure("The signature we calculated differs"), Failure::permanent);
 }
 
 TEST(AwsHostName, IsEmptyWhereThePathLeadsNowhere) {

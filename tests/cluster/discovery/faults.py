@@ -1,4 +1,4 @@
-"""Servers that are unwell in every way that a discovery service may be, and what each way must come to: one that speaks HTTP, one of names. Either may
+"""Servers that are unwell in every way that a discovery service may be: one that speaks HTTP, one of names. Either may
 stand before a service that is well, which answers while there is no fault."""
 
 import itertools
@@ -8,37 +8,24 @@ import socket
 import threading
 import time
 
-# How it is unwell -> the failure that a mechanism must report.
-OUTCOMES = {
-    "401": "permanent",
-    "403": "permanent",
-    "404": "permanent",
-    "500": "transient",
-    "503": "transient",
-    "429": "transient",
-    "302": "permanent",  # redirects are not followed
-    "garbage": "transient",  # 200, and no JSON
-    "empty": "transient",  # 200, and nothing
-    "torn": "transient",  # closes in the middle of the body
-    "closed": "transient",  # closes without a word
-    "noise": "transient",  # not HTTP at all
-    "silent": "transient",  # accepts, and says nothing
-    "endless": "transient",  # a body longer than anybody wants
-}
-
-
-# The same of a server of names.
-NAME_OUTCOMES = {
-    "SERVFAIL": "transient",
-    "REFUSED": "transient",
-    "garbage": "transient",
-    "silent": "transient",
-}
+# A mechanism must report each of these as a transient failure.
+FAULTS = (
+    "400", "401", "403", "404", "500", "503", "429",
+    "302",  # redirects are not followed
+    "garbage",  # 200, and no JSON
+    "empty",  # 200, and nothing
+    "torn",  # closes in the middle of the body
+    "closed",  # closes without a word
+    "noise",  # not HTTP at all
+    "silent",  # accepts, and says nothing
+    "endless",  # a body longer than anybody wants
+)
+NAME_FAULTS = ("SERVFAIL", "REFUSED", "garbage", "silent")
 SLOW_S = 0.3
 
 
 class FaultyServer:
-    """`fault` may be changed at any time: one of OUTCOMES; or with `upstream`, the HOST, PORT of a service that is well, None: as that one; "slow"; or
+    """`fault` may be changed at any time: one of FAULTS; or with `upstream`, the HOST, PORT of a service that is well, None: as that one; "slow"; or
     "flapping": every other connection is refused with 500."""
 
     def __init__(self, case, host="127.0.0.1", port=0, upstream=None):
@@ -122,7 +109,7 @@ class FaultyServer:
 
 
 class FaultyNames:
-    """The same for names: one of NAME_OUTCOMES, None, "slow", "flapping"."""
+    """The same for names: one of NAME_FAULTS, None, "slow", "flapping"."""
 
     def __init__(self, case, host="127.0.0.1", port=0, upstream=None):
         self.fault = "SERVFAIL"

@@ -1,6 +1,8 @@
 // What needs no server; the rest is in the mechanisms' cases, which talk to many.
 #include "cluster/discovery/http_client.h"
 
+#include "cluster/discovery/endpoint_list.h"
+
 #include <gtest/gtest.h>
 
 #include <thread>
@@ -8,17 +10,34 @@
 namespace lvt::discovery {
 namespace {
 
-TEST(HttpAnswer, IsTransientWhereAskingAgainMayHelp) {
-    for (const int status : {408, 429, 500, 502, 503, 504})
+TEST(HttpAnswer, IsTransientWhateverItsStatus) {
+    for (const int status : {301, 400, 401, 403, 404, 408, 429, 500, 503}) {
         EXPECT_EQ(fault_of("x", {status, "", {}}).failure, Failure::transient) << status;
-    for (const int status : {301, 302, 400, 401, 403, 404, 405, 410})
-        EXPECT_EQ(fault_of("x", {status, "", {}}).failure, Failure::permanent) << status;
+        EXPECT_EQ(fault_of("x", {status, "", {}}).is_denied(), status == 403) << status;
+    }
     EXPECT_EQ(
         fault_of("etcd: list", {403, R"({"password":"p"})", {}}).message,
         R"(etcd: list: status 403: {"password":"********"})");
     EXPECT_EQ(
         fault_of("x", {302, "", {{"location", "http://u:p@h/"}}}).message,
         "x: status 302 to http://********@h/");
+}
+
+TEST(EndpointList, AsksAllAndIsDeniedOnlyByAll) {
+    EndpointList endpoints({"403", "400", "200"});
+    std::string asked;
+    const auto ask = [&](const std::string& url) -> DiscoveryResult<void> {
+        asked += url + ' ';
+        if (url == "200") return {};
+        return fault_of("x", {std::stoi(url), "", {}});
+    };
+    EXPECT_TRUE(endpoints.ask_each(ask).has_value());
+    EXPECT_TRUE(endpoints.ask_each(ask).has_value());
+    EXPECT_EQ(asked, "403 400 200 200 ");
+    EXPECT_TRUE(EndpointList({"403", "403"}).ask_each(ask).error().is_denied());
+    EXPECT_EQ(
+        EndpointList({"403", "400"}).ask_each(ask).error(),
+        transient("x: status 403; x: status 400"));
 }
 
 TEST(HttpClient, AnAddressWhereNobodyListensIsTransient) {

@@ -1,10 +1,17 @@
 """The aws mechanism against a double that checks signatures as AWS does; botocore, Amazon's own client, is asked the same of the same double."""
 
+import functools
+import json
+import os
+import ssl
 import unittest
+import urllib.parse
+from unittest import mock
 
 from aws_double import Aws
-from faults import FaultyServer, OUTCOMES
-from probe import Case, free_port, until
+from faults import FaultyServer, FAULTS
+from probe import Case, free_port
+from certificates import Authority  # probe makes the helpers importable
 
 try:
     import botocore.config
@@ -73,6 +80,17 @@ class TestAwsInstances(AwsCase):
         self.aws.page = 1
         self.assertEqual(len(self.node(self.TAG).names()), 3)
 
+    def test_a_file_of_authorities_replaces_those_of_the_system(self):
+        named, system = Authority(self.directory, "named"), Authority(self.directory, "system")
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(*system.issue("api"))
+        environment = {
+            "SSL_CERT_FILE": str(system.file),
+            "AWS_ENDPOINT_URL_EC2": f"https://127.0.0.1:{self.aws.listen_also('127.0.0.1', 0, context)}"}
+        self.assertEqual(len(self.node(self.TAG, **environment).names()), 3)
+        node = self.node(self.TAG, **environment, AWS_CA_BUNDLE=str(named.file))
+        self.assert_fails(node.ask("list"), "transient", "certificate")
+
     def test_no_tags_are_an_empty_list_and_said(self):
         node = self.node()
         self.assertEqual(node.names(), [])
@@ -87,17 +105,41 @@ class TestAwsInstances(AwsCase):
         self.aws.denied = {"DescribeAutoScalingGroups"}
         self.assertNotIn("expected_size", node.do("list"))
         self.aws.instance = "i-9"
-        self.assertEqual(node.names(), [])
-        self.assertTrue(node.has_logged("i-9 is in no autoscaling group"))
+        self.assert_fails(node.ask("list"), "transient", "i-9 is in no autoscaling group")
+
+    def test_the_size_of_a_group_counts_instances(self):
+        node = self.node("use_autoscaling_group=true")
+        for unit, weights, desired, size in (
+                ("units", (2, 2, 2), 6, 3), ("units", (2, 2, 2), 5, 3), ("units", (1, 2, 4), 8, 4),
+                ("units", (2, 2, 2), 10, 5), ("vcpu", (4, 4, 4), 12, 3), ("vcpu", (), 12, None)):
+            self.aws.groups = {"mq": (["i-1", "i-2", "i-3"], desired)}
+            self.aws.capacity_type = unit
+            self.aws.weights = dict(zip(("i-1", "i-2", "i-3"), weights))
+            self.assertEqual(node.do("list").get("expected_size"), size, (unit, weights, desired))
+
+    def test_only_instances_in_service_or_on_their_way_there_are_nodes(self):
+        self.aws.groups = {"mq": (["i-1", "i-2", "i-3"], 2)}
+        node = self.node("use_autoscaling_group=true")
+        for self.aws.denied in (set(), {"DescribeAutoScalingGroups"}):
+            for state in ("Warmed:Running", "Warmed:Pending", "Standby", "Terminating:Wait"):
+                self.aws.lifecycle = {"i-2": "Pending:Wait", "i-3": state}
+                self.assertEqual(node.names(), ["rabbit@ip-10-0-0-1", "rabbit@ip-10-0-0-2"])
+                self.aws.lifecycle = {"i-1": state}
+                self.assert_fails(node.ask("list"), "transient", f"i-1 is {state}")
+
+    def test_other_groups_cost_no_request(self):
+        self.aws.groups = {"a": ([f"i-a{n}" for n in range(2000)], 2000), "mq": (["i-1"], 1)}
+        self.assertEqual(len(self.node("use_autoscaling_group=true").names()), 1)
+        self.assertEqual(len(self.aws.actions), 3)
 
     def test_rights_that_are_missing(self):
         self.aws.denied = {"DescribeInstances"}
-        self.assert_fails(self.node(self.TAG).ask("list"), "permanent", "403",
+        self.assert_fails(self.node(self.TAG).ask("list"), "transient", "403",
                           "UnauthorizedOperation")
         wrong = self.node(self.TAG, AWS_SECRET_ACCESS_KEY="guess")
-        self.assert_fails(wrong.ask("list"), "permanent", "SignatureDoesNotMatch")
+        self.assert_fails(wrong.ask("list"), "transient", "SignatureDoesNotMatch")
         unknown = self.node(self.TAG, AWS_ACCESS_KEY_ID="AKNONE")
-        self.assert_fails(unknown.ask("list"), "permanent", "AuthFailure")
+        self.assert_fails(unknown.ask("list"), "transient", "AuthFailure")
 
     def test_too_many_requests_are_transient(self):
         node = self.node(self.TAG)
@@ -109,22 +151,19 @@ class TestAwsInstances(AwsCase):
     def test_what_passes_is_asked_again(self):
         node = self.node(self.TAG)
         for code in ("InvalidInstanceID.NotFound", "RequestLimitExceeded", "RequestThrottled",
-                     "RequestExpired", "ExpiredToken"):
+                     "RequestExpired", "ExpiredToken", "AuthFailure", "InvalidParameterValue"):
             self.aws.refusal = 400, code
             self.assert_fails(node.ask("list"), "transient", code)
-        for code in ("InvalidInstanceID.Malformed", "InvalidParameterValue"):
-            self.aws.refusal = 400, code
-            self.assert_fails(node.ask("list"), "permanent", code)
         self.aws.refusal = None
         self.assertEqual(len(node.names()), 3)
 
-    def test_each_fault_has_its_outcome(self):
+    def test_each_fault_is_transient(self):
         server = FaultyServer(self)
         node = self.node(self.TAG, AWS_ENDPOINT_URL_EC2=f"http://{server.address}")
-        for fault, outcome in OUTCOMES.items():
+        for fault in FAULTS:
             with self.subTest(fault=fault):
                 server.fault = fault
-                self.assert_fails(node.ask("list"), outcome)
+                self.assert_fails(node.ask("list"), "transient")
 
     def test_settings_that_are_wrong(self):
         self.assertIn("aws.endpoint.ec2: expected a URL",
@@ -170,7 +209,7 @@ class TestAwsKeys(AwsCase):
         self.assert_found(node)
         self.assertEqual([line for line in self.aws.lines() if "latest" in line], [
             "PUT /latest/api/token", "GET /latest/meta-data/placement/region",
-            "GET /latest/meta-data/iam/security-credentials",
+            "GET /latest/meta-data/iam/security-credentials/",
             "GET /latest/meta-data/iam/security-credentials/node-role"])
         self.assertFalse(node.has_logged("imds-0"))
 
@@ -180,6 +219,20 @@ class TestAwsKeys(AwsCase):
         node = self.node(self.TAG, keys=False)
         self.assert_found(node)
         self.assertTrue(node.has_logged("hop limit"))
+
+    def test_a_busy_metadata_service_is_asked_again(self):
+        self.aws.imds_v2_only = True
+        self.aws.role_keys = self.aws.new_keys("AKROLE", "role-session")
+        self.aws.busy = 1
+        node = self.node(self.TAG, keys=False)
+        self.assert_fails(node.ask("list"), "transient", "401")
+        self.assert_found(node)
+
+    def test_a_role_without_a_source_is_a_wrong_configuration(self):
+        file = self.directory / "config"
+        file.write_text("[default]\nrole_arn = arn:aws:iam::1:role/a\nsource_profile = default\n")
+        node = self.node(self.TAG, keys=False, AWS_CONFIG_FILE=str(file))
+        self.assert_fails(node.ask("list"), "permanent", "source_profile")
 
     def test_keys_that_end_are_fetched_again(self):
         self.aws.role_keys = self.aws.new_keys("AKOLD", "old-session", "2020-01-01T00:00:00Z")
@@ -202,7 +255,7 @@ class TestAwsKeys(AwsCase):
         file.write_text("Basic let-me-in\n")
         self.assert_found(self.node(self.TAG, keys=False, **environment,
                                     AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE=str(file)))
-        self.assert_fails(self.node(self.TAG, keys=False, **environment).ask("list"), "permanent",
+        self.assert_fails(self.node(self.TAG, keys=False, **environment).ask("list"), "transient",
                           "keys of the container", "401")
         environment["AWS_CONTAINER_CREDENTIALS_FULL_URI"] = "http://example.org/container"
         self.assert_fails(self.node(self.TAG, keys=False, **environment).ask("list"), "permanent",
@@ -220,15 +273,15 @@ class TestAwsKeys(AwsCase):
         for code in ("IDPCommunicationError", "Throttling", "ExpiredTokenException"):
             self.aws.refusal = 400, code
             self.assert_fails(self.node(self.TAG, keys=False, **environment).ask("list"),
-                              "transient", "keys of the web identity", code)
+                              "transient", "AssumeRoleWithWebIdentity", code)
         self.aws.refusal = None
         file.write_text("eyJ.other")
-        self.assert_fails(self.node(self.TAG, keys=False, **environment).ask("list"), "permanent",
-                          "keys of the web identity", "InvalidIdentityToken")
+        self.assert_fails(self.node(self.TAG, keys=False, **environment).ask("list"), "transient",
+                          "AssumeRoleWithWebIdentity", "InvalidIdentityToken")
 
     def test_no_keys_at_all(self):
         self.aws.role = ""
-        self.assert_fails(self.node(self.TAG, keys=False).ask("list"), "permanent",
+        self.assert_fails(self.node(self.TAG, keys=False).ask("list"), "transient",
                           "security-credentials", "404")
         self.assert_fails(self.node(self.TAG, keys=False, AWS_EC2_METADATA_DISABLED="true",
                                     AWS_EC2_REGION="us-west-2").ask("list"),
@@ -259,6 +312,7 @@ class TestDoubleIsLikeAws(AwsCase):
 
     def test_botocore_sees_the_same_groups(self):
         self.aws.groups = {"mq": (["i-3", "i-1"], 5)}
+        self.aws.weights = {"i-3": 2}
         client = self.client("autoscaling")
         found = client.describe_auto_scaling_instances()["AutoScalingInstances"]
         self.assertEqual({(one["InstanceId"], one["AutoScalingGroupName"]) for one in found},
@@ -266,6 +320,67 @@ class TestDoubleIsLikeAws(AwsCase):
         [group] = client.describe_auto_scaling_groups(
             AutoScalingGroupNames=["mq"])["AutoScalingGroups"]
         self.assertEqual(group["DesiredCapacity"], 5)
+        self.assertEqual([one.get("WeightedCapacity") for one in group["Instances"]], ["2", None])
+
+    def test_botocore_sends_the_same_requests(self):
+        def bodies():
+            sent = [dict(urllib.parse.parse_qsl(one.body.decode()))
+                    for one in self.aws.requests if one.method == "POST"]
+            self.aws.forget()
+            return sent
+
+        self.aws.groups = {"mq": (["i-1"], 1)}
+        self.node("use_autoscaling_group=true").do("list")
+        ours = bodies()
+        groups = self.client("autoscaling")
+        groups.describe_auto_scaling_instances(InstanceIds=["i-1"])
+        groups.describe_auto_scaling_groups(AutoScalingGroupNames=["mq"])
+        self.client("ec2").describe_instances(InstanceIds=["i-1"], Filters=[
+            {"Name": "instance-state-name", "Values": ["running", "pending"]}])
+        self.assertEqual(ours, bodies())
+
+    def test_botocore_signs_with_the_same_keys_for_each_profile(self):
+        def keys(name):
+            self.aws.new_keys(name)
+            return f"aws_access_key_id = {name}\naws_secret_access_key = secret-of-{name}\n"
+
+        def role(name, source):
+            return f"role_arn = arn:aws:iam::123456789012:role/{name}\n{source}\n"
+
+        printed = self.directory / "printed"
+        printed.write_text(json.dumps({**self.aws.new_keys("AKPROCESS"), "Version": 1}))
+        process = f"credential_process = cat {printed}\n"
+        self.aws.web_token = "eyJ.web.token"
+        (self.directory / "web").write_text(self.aws.web_token)
+        self.aws.role_keys = self.aws.new_keys("AKROLE", "role-session")
+        (self.directory / ".aws").mkdir()
+        for expected, credentials, config in (
+                ("AKNEW", keys("AKNEW"), keys("AKOLD") + "aws_session_token = stale\n"),
+                ("AKOLD", "", keys("AKOLD")),
+                ("AKPROCESS", "", keys("AKOLD") + process),
+                ("AKNEW", keys("AKNEW"), process),
+                ("AKa", keys("AKNEW"), role("a", "source_profile = default")),
+                ("AKb", "", role("b", "credential_source = Ec2InstanceMetadata")),
+                ("AKc", "", role("c", "source_profile = middle") + "[profile middle]\n" +
+                 role("d", "source_profile = last") + "[profile last]\n" + keys("AKOLD")),
+                ("AKWEB", "", role("e", f"web_identity_token_file = {self.directory}/web")),
+                ("AKROLE", "", "")):
+            with self.subTest(credentials=credentials, config=config):
+                (self.directory / ".aws/credentials").write_text("[default]\n" + credentials)
+                (self.directory / ".aws/config").write_text(
+                    "[default]\nregion = us-west-2\n" + config)
+                self.assertEqual(len(self.node("instance_tags.service=another", keys=False).names()), 1)
+                self.assertIn(f"Credential={expected}/", self.aws.requests[-1].headers["Authorization"])
+                self.assertEqual(self.key_of_botocore(), expected)
+
+    def key_of_botocore(self):
+        environment = self.environment(
+            PATH=os.environ["PATH"], AWS_EC2_METADATA_SERVICE_ENDPOINT=self.aws.url + "/")
+        with mock.patch.dict(os.environ, environment, clear=True):
+            session = botocore.session.Session()
+            # Debian's version does not know AWS_ENDPOINT_URL_STS.
+            session.create_client = functools.partial(session.create_client, endpoint_url=self.aws.url)
+            return session.get_credentials().access_key
 
     def test_botocore_is_refused_as_leveret_is(self):
         self.aws.keys["AKFILE"] = ("another", None)

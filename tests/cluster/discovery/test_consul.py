@@ -3,7 +3,7 @@
 import unittest
 
 from consul_double import Consul
-from faults import FaultyServer, OUTCOMES
+from faults import FaultyServer, FAULTS
 from probe import Case, until
 
 
@@ -193,16 +193,15 @@ class TestConsul(Case):
             node.do("maintain")
             self.assertEqual(node.names(), ["rabbit@node1"])
 
-    def test_each_fault_has_its_outcome(self):
+    def test_each_fault_is_transient(self):
         server = FaultyServer(self)
         host, port = server.address.split(":")
         node = self.probe("consul", [f"consul.host={host}", f"consul.port={port}"])
-        for fault, outcome in OUTCOMES.items():
+        for fault in FAULTS:
             with self.subTest(fault=fault):
                 server.fault = fault
                 for command in ("list", "lock", "create_mark x"):
-                    retried = (fault, command) == ("403", "list")
-                    self.assert_fails(node.ask(command), "transient" if retried else outcome)
+                    self.assert_fails(node.ask(command), "transient")
 
     def test_settings_that_are_wrong(self):
         self.assertIn("consul.scheme: expected one of http, https",

@@ -6,7 +6,7 @@ import shutil
 import signal
 import unittest
 
-from faults import FaultyNames, NAME_OUTCOMES
+from faults import FaultyNames, NAME_FAULTS
 from probe import Case, free_port, until
 
 
@@ -115,15 +115,15 @@ class TestDns(Case):
         patient.send("cancel")
         self.assert_fails(patient.answer(), "cancelled")
 
-    def test_each_fault_has_its_outcome(self):
+    def test_each_fault_is_transient(self):
         server = FaultyNames(self)
         self.port = int(server.address.rsplit(":", 1)[1])
         for name in ("hostname=seed.test", "srv=_amqp._tcp.test"):
             node = self.node(name, "timeout=300")
-            for fault, outcome in NAME_OUTCOMES.items():
+            for fault in NAME_FAULTS:
                 with self.subTest(name=name, fault=fault):
                     server.fault = fault
-                    self.assert_fails(node.ask("list"), outcome)
+                    self.assert_fails(node.ask("list"), "transient")
 
     def test_settings_that_are_wrong(self):
         self.port = 1

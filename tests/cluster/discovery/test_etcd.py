@@ -10,7 +10,7 @@ import unittest
 import urllib.error
 import urllib.request
 
-from faults import FaultyServer, OUTCOMES
+from faults import FaultyServer, FAULTS
 from probe import Case, free_port, until
 
 from certificates import Authority  # tests/integration/helpers, found by probe
@@ -192,6 +192,15 @@ class TestEtcd(EtcdCase):
         node.do("register")
         self.assertEqual(node.names(), ["rabbit@node1"])
 
+    def test_an_endpoint_that_rejects_requests_is_left_for_the_next(self):
+        """A learner answers 400 to everything."""
+        server = FaultyServer(self)
+        for server.fault in ("400", "401", "403", "garbage"):
+            # The order is random, so one of several nodes is likely to begin there.
+            for number in range(3):
+                node = self.node(number, f"etcd.endpoints.2={server.address}")
+                self.assertEqual(node.do("create_mark first"), "first")
+
     def test_a_frozen_endpoint_is_left_for_the_next(self):
         self.etcd.send_signal(signal.SIGSTOP)
         self.addCleanup(self.etcd.send_signal, signal.SIGCONT)
@@ -213,11 +222,11 @@ class TestEtcdSecurity(EtcdCase):
         node.do("lock")
         node.do("unlock")
         self.assertEqual(node.names(), ["rabbit@node1"])
-        self.assert_fails(self.node(2).ask("list"), "permanent", "etcd.username")
+        self.assert_fails(self.node(2).ask("list"), "transient", "etcd.username")
         wrong = self.node(3, "etcd.username=root", "etcd.password=guess")
-        self.assert_fails(wrong.ask("list"), "permanent", "login of user 'root'", "400")
+        self.assert_fails(wrong.ask("list"), "transient", "login of user 'root'", "400")
         nobody = self.node(4, "etcd.username=nobody", "etcd.password=nobody-pw")
-        self.assert_fails(nobody.ask("list"), "permanent", "permission denied")
+        self.assert_fails(nobody.ask("list"), "transient", "permission denied")
         for probe in (node, wrong):
             self.assertFalse(any("root-pw" in line or "guess" in line for line in probe.log))
 
@@ -280,25 +289,25 @@ class TestEtcdSecurity(EtcdCase):
         self.assertEqual(self.node(2, *tls, "etcd.ssl_options.versions.1=tlsv1.3").names(),
                          ["rabbit@node1"])
         without = self.node(3, tls[0])
-        self.assertIn(without.ask("list")["failure"], ("transient", "permanent"))
+        self.assert_fails(without.ask("list"), "transient")
         (self.directory / "other").mkdir()
         other = Authority(self.directory / "other", "other")
         stranger = self.node(4, f"etcd.ssl_options.cacertfile={other.file}", *tls[1:])
-        self.assert_fails(stranger.ask("list"), "permanent", "certificate")
+        self.assert_fails(stranger.ask("list"), "transient", "certificate")
         unchecked = self.node(5, f"etcd.ssl_options.cacertfile={other.file}", *tls[1:],
                               "etcd.ssl_options.verify=verify_none")
         self.assertEqual(unchecked.names(), ["rabbit@node1"])
 
 
 class TestEtcdFaults(Case):
-    def test_each_fault_has_its_outcome(self):
+    def test_each_fault_is_transient(self):
         server = FaultyServer(self)
         node = self.probe("etcd", [f"etcd.endpoints.1={server.address}"])
-        for fault, outcome in OUTCOMES.items():
+        for fault in FAULTS:
             with self.subTest(fault=fault):
                 server.fault = fault
                 for command in ("list", "register", "lock", "create_mark x"):
-                    self.assert_fails(node.ask(command), outcome)
+                    self.assert_fails(node.ask(command), "transient")
 
     def test_settings_that_are_wrong(self):
         self.assertIn("etcd.endpoints.1", self.refused("etcd"))

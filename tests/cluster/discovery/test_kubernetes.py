@@ -6,7 +6,7 @@ import ssl
 import subprocess
 import unittest
 
-from faults import FaultyServer, OUTCOMES
+from faults import FaultyServer, FAULTS
 from kubernetes_double import Kubernetes
 from probe import Case
 
@@ -126,7 +126,7 @@ class TestEndpoints(Case):
         node = self.pod(double)
         node.do("list")
         double.token = "next-token"
-        self.assert_fails(node.ask("list"), "permanent", "401", "Unauthorized")
+        self.assert_fails(node.ask("list"), "transient", "401", "Unauthorized")
         (self.directory / "token").write_text("next-token")
         self.assertEqual(len(node.names()), 3)
 
@@ -134,11 +134,11 @@ class TestEndpoints(Case):
         double = self.double()
         double.forbidden = {"endpoints", "events"}
         node = self.pod(double)
-        self.assert_fails(node.ask("list"), "permanent", "403", "endpoints is forbidden")
+        self.assert_fails(node.ask("list"), "transient", "403", "endpoints is forbidden")
         node.do("register")  # an event is no condition for anything
         self.assertTrue(node.has_logged("events is forbidden"))
         double.forbidden = set()
-        self.assert_fails(self.pod(double, "service_name=nope").ask("list"), "permanent", "404",
+        self.assert_fails(self.pod(double, "service_name=nope").ask("list"), "transient", "404",
                           'endpoints \\"nope\\" not found')
         (self.directory / "token").unlink()
         self.assert_fails(node.ask("list"), "permanent", "token_path")
@@ -163,19 +163,19 @@ class TestEndpoints(Case):
         (self.directory / "other").mkdir()
         other = Authority(self.directory / "other", "other")
         stranger = self.probe("k8s", [*settings, f"k8s.cert_path={other.file}"])
-        self.assert_fails(stranger.ask("list"), "permanent", "certificate")
+        self.assert_fails(stranger.ask("list"), "transient", "certificate")
         nowhere = self.probe("k8s", [*settings, "k8s.cert_path=/nowhere"])
         self.assert_fails(nowhere.ask("list"), "permanent", "/nowhere")
 
-    def test_each_fault_has_its_outcome(self):
+    def test_each_fault_is_transient(self):
         server = FaultyServer(self)
         host, port = server.address.split(":")
         node = self.probe("k8s", [*self.files(), "k8s.scheme=http", f"k8s.host={host}",
                                   f"k8s.port={port}"])
-        for fault, outcome in OUTCOMES.items():
+        for fault in FAULTS:
             with self.subTest(fault=fault):
                 server.fault = fault
-                self.assert_fails(node.ask("list"), outcome)
+                self.assert_fails(node.ask("list"), "transient")
 
     @unittest.skipUnless(shutil.which("kubectl"), "Debian's kubernetes-client is not installed")
     def test_kubectl_reads_the_same_from_the_double(self):

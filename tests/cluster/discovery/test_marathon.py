@@ -4,7 +4,7 @@ import json
 import subprocess
 import unittest
 
-from faults import FaultyServer, OUTCOMES
+from faults import FaultyServer, FAULTS
 from marathon_double import Marathon
 from probe import Case, free_port
 
@@ -50,7 +50,7 @@ class TestMarathon(Case):
         self.assertEqual(self.addresses(self.node("port_name=peer")), expected)
         self.app["container"] = {"portMappings": [{"name": "x"}, {"name": "peer"}]}
         self.assertEqual(self.addresses(self.node("port_name=peer")), expected)
-        self.assert_fails(self.node("port_name=nope").ask("list"), "permanent", "port_name", "nope")
+        self.assert_fails(self.node("port_name=nope").ask("list"), "transient", "port_name", "nope")
         self.assertEqual(self.addresses(self.node("static_port=25672")),
                          [("10.0.0.1", 25672), ("agent-b.example", 25672)])
 
@@ -58,8 +58,20 @@ class TestMarathon(Case):
         self.assertEqual(self.addresses(self.node("address_source=container_ip",
                                                   "static_port=25672")),
                          [("172.17.0.1", 25672), ("172.17.0.2", 25672), ("172.17.0.3", 25672)])
-        self.assertEqual(self.addresses(self.node("address_source=autoip", "static_port=25672")),
-                         [("leveret-mq.marathon.autoip.dcos.thisdcos.directory", 25672)])
+
+    def test_autoip_names_each_task_as_its_network_requires(self):
+        self.app["container"] = {"portMappings": [{"containerPort": 25672, "hostPort": 0}]}
+        for mode, first in (("container", ("172.17.0.1", 25672)),
+                            ("container/bridge", ("10.0.0.1", 31001))):
+            self.app["networks"] = [{"mode": mode}]
+            found = self.addresses(self.node("address_source=autoip"))
+            self.assertEqual((len(set(found)), found[0]), (3, first))
+
+    def test_an_endpoint_that_rejects_requests_is_left_for_the_next(self):
+        server = FaultyServer(self)
+        for server.fault in ("401", "404", "garbage"):
+            node = self.node(f"endpoints.0=http://{server.address}")
+            self.assertEqual(len(self.addresses(node)), 3)
 
     def test_tasks_have_no_port_for_mappings_without_a_host_port(self):
         self.app["container"] = {"portMappings": [
@@ -71,7 +83,7 @@ class TestMarathon(Case):
         expected = [("10.0.0.1", 31002), ("10.0.0.1", 31004), ("agent-b.example", 31006)]
         self.assertEqual(self.addresses(self.node("port_name=peer-port")), expected)
         self.assertEqual(self.addresses(self.node("port_index=2")), expected)
-        self.assert_fails(self.node("port_name=amqp").ask("list"), "permanent",
+        self.assert_fails(self.node("port_name=amqp").ask("list"), "transient",
                           "has no hostPort", "address_source = container_ip")
 
     def test_on_a_network_of_containers_peers_have_the_containers_port(self):
@@ -103,8 +115,8 @@ class TestMarathon(Case):
         node = self.node("username=joe", "password=5ecret")
         self.assertEqual(len(self.addresses(node)), 3)
         self.assertFalse(node.has_logged("5ecret"))
-        self.assert_fails(self.node().ask("list"), "permanent", "401")
-        self.assert_fails(self.node("username=joe", "password=x").ask("list"), "permanent",
+        self.assert_fails(self.node().ask("list"), "transient", "401")
+        self.assert_fails(self.node("username=joe", "password=x").ask("list"), "transient",
                           "Invalid username")
 
     def make_account(self, uid="leveret"):
@@ -137,11 +149,11 @@ class TestMarathon(Case):
         file = self.directory / "account.json"
         file.write_text(stranger)
         node = self.node(f"dcos_credential_file={file}")
-        self.assert_fails(node.ask("list"), "permanent", "login of 'stranger'", "401")
+        self.assert_fails(node.ask("list"), "transient", "login of 'stranger'", "401")
 
     def test_an_app_that_is_not_there(self):
         node = self.node(environment={"MARATHON_APP_ID": "/nope"})
-        self.assert_fails(node.ask("list"), "permanent", "404", "App '/nope' does not exist")
+        self.assert_fails(node.ask("list"), "transient", "404", "App '/nope' does not exist")
 
     def test_one_dead_endpoint_and_one_that_flaps(self):
         node = self.node(f"endpoints.0=http://127.0.0.1:{free_port()}")
@@ -152,14 +164,14 @@ class TestMarathon(Case):
             self.marathon.fault = None
             self.assertEqual(len(self.addresses(node)), 3)
 
-    def test_each_fault_has_its_outcome(self):
+    def test_each_fault_is_transient(self):
         server = FaultyServer(self)
         node = self.probe("marathon", [f"marathon.endpoints.1=http://{server.address}",
                                        "marathon.app_id=/mq/leveret"])
-        for fault, outcome in OUTCOMES.items():
+        for fault in FAULTS:
             with self.subTest(fault=fault):
                 server.fault = fault
-                self.assert_fails(node.ask("list"), outcome)
+                self.assert_fails(node.ask("list"), "transient")
 
     def test_settings_that_are_wrong(self):
         self.assertIn("marathon.app_id: needed", self.refused("marathon"))

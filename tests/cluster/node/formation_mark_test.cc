@@ -88,7 +88,7 @@ TEST(FormationMark, AServiceThatFailsIsAskedAgainAndOneThatRefusesIsDoneWithout)
     node.waits(1000);
     EXPECT_EQ(node.all.mark, mark);
     EXPECT_FALSE(node.state().cluster);
-    node.marked(discovery::permanent("403"));
+    node.marked(discovery::DiscoveryError{discovery::Failure::transient, "403", 403});
     EXPECT_TRUE(node.state().cluster);
     EXPECT_TRUE(node.logged("the cluster's mark cannot be written"));
 }

@@ -217,18 +217,18 @@ TEST(Formation, PermanentErrorsEndItAfterThreeTransientOnesNever) {
     Hand node(1);
     for (int i = 0; i < 50; ++i) node.fails(discovery::transient("refused"));
     EXPECT_FALSE(node.all.give_up);
-    node.fails(discovery::permanent("403"));
-    node.fails(discovery::permanent("403"));
+    node.fails(discovery::permanent("no token file"));
+    node.fails(discovery::permanent("no token file"));
     EXPECT_FALSE(node.all.give_up);
-    node.fails(discovery::permanent("403"));
-    EXPECT_EQ(node.all.give_up, "peer discovery: 403");
+    node.fails(discovery::permanent("no token file"));
+    EXPECT_EQ(node.all.give_up, "peer discovery: no token file");
 }
 
 TEST(Formation, AMemberIsNotEndedByDiscovery) {
     NodeState state;
     state.cluster = Charter{ClusterId{9}, {Hand::peer(1)}};
     Hand node(1, {}, state);
-    for (int i = 0; i < 5; ++i) node.fails(discovery::permanent("403"));
+    for (int i = 0; i < 5; ++i) node.fails(discovery::permanent("no token file"));
     EXPECT_FALSE(node.all.give_up);
 }
 

@@ -1,11 +1,11 @@
 """Nodes as processes whose service of discovery is not well, for every mechanism that asks one: the outcomes of docs/discovery.md.
 
-What is a failure for a while is asked again, what is refused ends a blank node with exit code 78, and a member needs nobody. In what ways an answer
+A blank node retries after every failure and shows it in its status, and a member needs nobody. In what ways an answer
 can be wrong is each mechanism's own test (tests/cluster/discovery); here are the ways that differ for a process.
 """
 
 import leveret_broker
-from discovered_cluster import DiscoveryCase
+from discovered_cluster import DiscoveryCase, await_soon
 from leveret_broker import needs_own_broker
 
 IMPATIENT = ["cluster_formation.discovery_retry_interval=10"]
@@ -24,24 +24,15 @@ class UnwellTest(DiscoveryCase):
         cluster = self.cluster(mechanism, size=1, hint=3)
         [node] = cluster.nodes
         relay = cluster.service.start_behind(None, cluster.nodes)
-        outcomes = cluster.service.outcomes
-        for fault in (one for one in FAULTS if one in outcomes):
+        for fault in (one for one in FAULTS if one in cluster.service.faults):
             with self.subTest(mechanism=mechanism, fault=fault):
                 relay.fault = fault
                 cluster.launch(settings=IMPATIENT)
-                if outcomes[fault] == "permanent":
-                    self.ends(node)
-                else:
-                    node.await_log(FAILED, 2)
-                    self.assertIsNone(node.process.poll(), node.log())
-                    self.assertFalse(node.is_member(), node.log())
+                # A wrong configuration would end the node at its third failure.
+                node.await_log(FAILED, 1 if fault == "silent" else 4)
+                await_soon(lambda: node.status()["leveret"]["discovery_error"], node.log)
+                self.assertFalse(node.is_member(), node.log())
                 node.end()
-
-    def ends(self, node):
-        self.assertEqual(node.process.wait(), 78, node.log())
-        self.assertEqual(node.log().count(FAILED), 3, node.log())
-        last = [line for line in node.log().splitlines() if line][-1]
-        self.assertIn("peer discovery: ", last)
 
     def outlast_the_service(self, mechanism):
         """It is away at first, then comes and goes, then is slow, and refuses a member that starts again."""
@@ -57,7 +48,7 @@ class UnwellTest(DiscoveryCase):
         cluster.launch(others[1:], IMPATIENT)
         cluster.await_members()
         found = cluster.await_one_cluster()
-        relay.fault = next(one for one in FAULTS if one in cluster.service.outcomes)
+        relay.fault = next(one for one in FAULTS if one in cluster.service.faults)
         first.end()
         cluster.launch([first], IMPATIENT)
         self.assertEqual(found, cluster.await_one_cluster())

@@ -14,7 +14,7 @@ import leveret_broker
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "cluster" / "discovery"))
 from aws_double import Aws  # noqa: E402
 from consul_double import Consul  # noqa: E402
-from faults import FaultyNames, FaultyServer, NAME_OUTCOMES, OUTCOMES  # noqa: E402
+from faults import FaultyNames, FaultyServer, NAME_FAULTS, FAULTS  # noqa: E402
 from kubernetes_double import Kubernetes  # noqa: E402
 from marathon_double import Marathon  # noqa: E402
 from probe import free_port, until  # noqa: E402
@@ -32,7 +32,7 @@ class Service:
     peer_port = None  # that all nodes must have
     # What stands before it where it is unwell, and what it can do.
     faulty = FaultyServer
-    outcomes = OUTCOMES
+    faults = FAULTS
 
     def __init__(self, case, network):
         self.case = case
@@ -138,7 +138,7 @@ class Dns(Service):
     needs = "dnsmasq"
     peer_port = PEER_PORT
     faulty = FaultyNames
-    outcomes = NAME_OUTCOMES
+    faults = NAME_FAULTS
 
     def records(self, node):
         return [f"--host-record=mq.test,{node.host}",
@@ -166,14 +166,16 @@ class DnsServices(Dns):
     peer_port = None
 
     def records(self, node):
-        return [f"--srv-host=_mq._tcp.test,mq-{node.number}.mq,{node.port},0"]
+        """Only this server knows the targets."""
+        return [f"--srv-host=_mq._tcp.test,mq-{node.number}.test,{node.port},0",
+                f"--host-record=mq-{node.number}.test,{node.host}"]
 
     def lines(self, node):
         return ["dns.srv=_mq._tcp.test", *self.servers()]
 
     def settings(self, node):
         """Nodes are listed by the names that they advertise."""
-        return [*super().settings(node), f"cluster.advertise=mq-{node.number}.mq:{node.port}"]
+        return [*super().settings(node), f"cluster.advertise=mq-{node.number}.test:{node.port}"]
 
 
 class OfDouble(Service):
@@ -193,8 +195,6 @@ class OfDouble(Service):
 
 class ConsulAgent(OfDouble):
     mechanism = "consul"
-    # A node retries a 403 for a minute, because a Consul that restarts answers so.
-    outcomes = {**OUTCOMES, "403": "transient"}
 
     def make(self, **where):
         return Consul(self.case, token="t0ken", **where)
@@ -298,7 +298,7 @@ class MarathonTasks(OfDouble):
     def fill(self, nodes):
         for node in nodes:
             self.double.add_task("/mq/leveret", node.number + 1, node.host, [30000, node.port])
-        self.double.apps["/mq/leveret"]["portDefinitions"] = [{"name": "amqp"}, {"name": "peer"}]
+            self.double.apps["/mq/leveret"]["portDefinitions"] = [{"name": "amqp"}, {"name": "peer"}]
 
     def environment(self, node):
         return {"MARATHON_APP_ID": "/mq/leveret", "MESOS_TASK_ID": f"mq.{node.number}",

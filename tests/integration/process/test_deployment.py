@@ -16,7 +16,7 @@ from leveret_broker import ROOT, needs_own_broker
 
 EXAMPLES = ROOT / "docker" / "cluster"
 # `leveret config` asks no one, so that any value does.
-PLACES = {"POD_NAME": "mq-1", "POD_NAMESPACE": "orders", "HOST": "10.0.0.5", "PORT_PEER": "31001"}
+PLACES = {"POD_NAME": "mq-1", "POD_NAMESPACE": "orders", "HOST": "10.0.0.5"}
 
 
 def filled(text):
@@ -126,7 +126,6 @@ class DeploymentTest(unittest.TestCase):
         mappings = {one["name"]: one for one in app["container"]["portMappings"]}
         port_name = given["cluster_formation.marathon.port_name"]
         self.assertEqual(given["cluster.listener"], str(mappings[port_name]["containerPort"]))
-        self.assertIn("$PORT_" + port_name.upper(), app["cmd"])
         for check in app["healthChecks"]:
             # Mesos takes 0 for none: it kills the task at the first check that is missed.
             self.assertGreater(check["maxConsecutiveFailures"], 0)

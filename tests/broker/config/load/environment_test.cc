@@ -153,6 +153,8 @@ TEST_F(Environment, ATaskOfMarathonIsFoundAtItsAgentsPorts) {
     set("cluster_formation.marathon.static_port", "25672");
     EXPECT_EQ(advertised(), "10.0.0.7:25672 from environment HOST");
     set("cluster_formation.marathon.address_source", "container_ip");
+    // The name has the agent's host, at which nobody reaches the container.
+    environment("RABBITMQ_NODENAME", "rabbit@10.0.0.7");
     EXPECT_EQ(advertised(), "absent");
     environment("MESOS_CONTAINER_IP", "9.0.2.7");
     EXPECT_EQ(advertised(), "9.0.2.7 from environment HOST");

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <atomic>
 #include <future>
 #include <thread>
 
@@ -10,46 +11,57 @@ namespace {
 
 using Addresses = std::vector<std::string>;
 
-TEST(NameResolver, TellsOnTheLoopInOrder) {
-    EventLoop loop;
-    NameResolver resolver(loop, [](const std::string& host) { return Addresses{host + "!"}; });
-    Addresses told;
-    for (const char* const host : {"a", "b"}) {
-        resolver.resolve(host, [&](const Addresses& found) {
-            told.push_back(found.at(0));
-            if (told.size() == 2) loop.stop();
-        });
+/// It lives as long as any lookup. Names that begin with "slow" block until `answer` is set.
+struct SlowNames {
+    static HostLookup lookup(std::shared_ptr<SlowNames> names) {
+        return [names = std::move(names)](const std::string& host) -> Result<Addresses> {
+            ++names->asked;
+            if (host.starts_with("slow")) names->answered.wait();
+            return Addresses{host + "!"};
+        };
     }
-    loop.run();
-    EXPECT_EQ(told, (Addresses{"a!", "b!"}));
+
+    std::atomic<std::size_t> asked = 0;
+    std::promise<void> answer;
+    std::shared_future<void> answered = answer.get_future();
+};
+
+TEST(NameResolver, ASlowNameDelaysNoOtherAndIsAskedForOnce) {
+    const auto names = std::make_shared<SlowNames>();
+    EventLoop loop;
+    NameResolver resolver(loop, SlowNames::lookup(names));
+    Addresses told;
+    for (const char* const host : {"slow", "slow", "quick"})
+        resolver.resolve(host, [&](const Addresses& found) { told.push_back(found.at(0)); });
+    loop.run_until([&] { return told.size() == 1; });
+    names->answer.set_value();
+    loop.run_until([&] { return told.size() == 3; });
+    EXPECT_EQ(told, (Addresses{"quick!", "slow!", "slow!"}));
+    EXPECT_EQ(names->asked, 2U);
 }
 
-TEST(NameResolver, KnowsNumericAddresses) {
-    EXPECT_EQ(NameResolver::system_addresses("127.0.0.1"), Addresses{"127.0.0.1"});
+TEST(NameResolver, NamesBeyondItsLimitWaitForAThread) {
+    const auto names = std::make_shared<SlowNames>();
+    EventLoop loop;
+    NameResolver resolver(loop, SlowNames::lookup(names));
+    std::size_t told = 0;
+    for (std::size_t i = 0; i < NameResolver::kLookupsMax + 3; ++i)
+        resolver.resolve("slow" + std::to_string(i), [&](const Addresses&) { ++told; });
+    EXPECT_LE(names->asked, NameResolver::kLookupsMax);
+    names->answer.set_value();
+    loop.run_until([&] { return told == NameResolver::kLookupsMax + 3; });
 }
 
-TEST(NameResolver, StopWaitsForNoLookUp) {
-    // Whatever the look-up touches lives as long as it does.
-    struct Silence {
-        std::promise<void> asked;
-        std::promise<void> answer;
-    };
-    const auto silence = std::make_shared<Silence>();
+TEST(NameResolver, ItsEndWaitsForNoLookUp) {
+    const auto names = std::make_shared<SlowNames>();
     bool told = false;
     {
         EventLoop loop;
-        NameResolver resolver(loop, [silence](const std::string&) {
-            silence->asked.set_value();
-            silence->answer.get_future().wait();
-            return Addresses{};
-        });
-        resolver.resolve("a", [&](const Addresses&) { told = true; });
-        silence->asked.get_future().wait();
-        resolver.stop();
+        NameResolver resolver(loop, SlowNames::lookup(names));
+        resolver.resolve("slow", [&](const Addresses&) { told = true; });
     }
-    silence->answer.set_value();
-    // The look-up has let go of it.
-    while (silence.use_count() > 1) std::this_thread::yield();
+    names->answer.set_value();
+    while (names.use_count() > 1) std::this_thread::yield();
     EXPECT_FALSE(told);
 }
 

@@ -34,7 +34,7 @@ struct PeerNode {
                [this, &loop](const std::string&, const auto& done) {
                    loop.post([this, done] { done(addresses); });
                },
-               {},
+               [this](std::uint64_t link) { opened = link; },
                {},
                [this](const std::string& host, std::uint16_t) { refused.push_back(host); }},
               loop, clock, random, log),
@@ -52,6 +52,7 @@ struct PeerNode {
     /// Of every name.
     std::vector<std::string> addresses;
     std::vector<std::string> refused;
+    std::uint64_t opened = 0;
 };
 
 inline void run_until(

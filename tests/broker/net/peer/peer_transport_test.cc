@@ -116,6 +116,16 @@ TEST(PeerTransport, WhoRefusesAtOneOfItsAddressesIsNotGone) {
     EXPECT_EQ(a.refused.front(), "b.test");
 }
 
+TEST(PeerTransport, ALinkForOneUseTriesEveryAddress) {
+    EventLoop loop;
+    PeerNode a(loop, "orders", "s");
+    PeerNode b(loop, "orders", "s");
+    a.addresses = {"127.0.0.2", "127.0.0.1"};
+    const std::uint64_t link = a.transport.open("b.test", b.listener->port());
+    loop.run_until([&] { return a.opened == link || !a.refused.empty(); });
+    EXPECT_EQ(a.opened, link);
+}
+
 TEST(PeerTransport, AMemberFindsAPlaceHoweverManyStrangersAreThere) {
     EventLoop loop;
     PeerNode a(loop, "orders", "s");

@@ -1,20 +1,35 @@
-#include "broker/logins/tls_context.h"
+#include "cluster/outbound/client_tls.h"
 
 #include <fmt/format.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 
+#include <cstdlib>
 #include <fstream>
 #include <sstream>
 #include <utility>
 
-namespace lvt::broker {
+namespace lvt {
 
 namespace {
 
 Error unusable_tls_file(const std::string& file) {
     return {ErrorKind::io, fmt::format("cannot use {}: {}", file, take_tls_error("unknown error"))};
+}
+
+/// A bundled OpenSSL knows only Debian's path, so those of other distributions follow.
+std::string system_authorities_file() {
+    if (const char* const named = ::secure_getenv(X509_get_default_cert_file_env())) return named;
+    std::error_code ignored;
+    for (const char* const file :
+         {X509_get_default_cert_file(),
+          "/etc/ssl/certs/ca-certificates.crt",
+          "/etc/pki/tls/certs/ca-bundle.crt",
+          "/etc/ssl/ca-bundle.pem",
+          "/etc/ssl/cert.pem"})
+        if (std::filesystem::exists(file, ignored)) return file;
+    return {};
 }
 
 /// Adds each certificate of the file, however it is separated from its neighbours, and returns
@@ -51,11 +66,15 @@ bool has_expired_authority(SSL_CTX* context) {
 
 Result<void> load_authorities(SSL_CTX* context, const std::string& file) {
     int loaded = 1;
-    // If the file has no current certificate, OpenSSL's own loader gives the reason.
-    if (file.empty())
-        loaded = SSL_CTX_set_default_verify_paths(context);
-    else if (!add_current_authorities(SSL_CTX_get_cert_store(context), file))
+    if (file.empty()) {
+        // A system may have its authorities only in the directory.
+        SSL_CTX_load_verify_file(context, system_authorities_file().c_str());
+        ERR_clear_error();
+        loaded = SSL_CTX_set_default_verify_dir(context);
+    } else if (!add_current_authorities(SSL_CTX_get_cert_store(context), file)) {
+        // The file has no current certificate, and OpenSSL's own loader gives the reason.
         loaded = SSL_CTX_load_verify_file(context, file.c_str());
+    }
     if (loaded != 1) return unusable_tls_file(file.empty() ? "the system's authorities" : file);
     // The file may hold an intermediate authority, or the server's own certificate.
     X509_STORE_set_flags(SSL_CTX_get_cert_store(context), X509_V_FLAG_PARTIAL_CHAIN);
@@ -63,7 +82,7 @@ Result<void> load_authorities(SSL_CTX* context, const std::string& file) {
     return {};
 }
 
-Result<void> load_identity(SSL_CTX* context, const BackendTls& tls) {
+Result<void> load_identity(SSL_CTX* context, const ClientTls& tls) {
     // Without a password, even an empty one, OpenSSL would ask on the terminal.
     std::string password = tls.key_password;
     SSL_CTX_set_default_passwd_cb_userdata(context, password.data());
@@ -92,11 +111,9 @@ int is_strong_enough(const SSL*, const SSL_CTX*, int part, int security_bits, in
 
 /// Directories are often old, so the context accepts what Debian's libldap accepts: handshakes
 /// signed with SHA-1, keys of 1,024 bits, and certificates for any purpose. A handshake still
-/// chooses the best that the server offers. Versions before TLS 1.2 must be named.
-void accept_old_servers(SSL_CTX* context, const BackendTls& tls) {
+/// chooses the best that the server offers.
+void accept_old_servers(SSL_CTX* context) {
     SSL_CTX_set_options(context, SSL_OP_LEGACY_SERVER_CONNECT | SSL_OP_NO_RENEGOTIATION);
-    SSL_CTX_set_min_proto_version(context, tls.version_min != 0 ? tls.version_min : TLS1_2_VERSION);
-    SSL_CTX_set_max_proto_version(context, tls.version_max);
     SSL_CTX_set_security_level(context, 0);
     SSL_CTX_set_security_callback(context, is_strong_enough);
     // If the system's OpenSSL lacks one of them, its own list stays.
@@ -113,9 +130,31 @@ std::string take_tls_error(std::string fallback) {
     return reason ? reason : std::move(fallback);
 }
 
+Result<std::shared_ptr<SSL_CTX>> make_client_context(const ClientTls& tls) {
+    // Opening a pipe or a device could block for ever.
+    for (const std::string* const file : {&tls.cacertfile, &tls.certfile, &tls.keyfile}) {
+        std::error_code ignored;
+        if (!file->empty() && !std::filesystem::is_regular_file(*file, ignored))
+            return Error{ErrorKind::io, fmt::format("cannot use {}: no such file", *file)};
+    }
+    ERR_clear_error();
+    std::shared_ptr<SSL_CTX> context(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
+    if (!context) return Error{ErrorKind::io, take_tls_error("no memory for TLS")};
+    SSL_CTX_set_min_proto_version(
+        context.get(), tls.version_min != 0 ? tls.version_min : TLS1_2_VERSION);
+    SSL_CTX_set_max_proto_version(context.get(), tls.version_max);
+    SSL_CTX_set_verify_depth(context.get(), tls.depth);
+    if (!tls.ciphers.empty() && SSL_CTX_set_cipher_list(context.get(), tls.ciphers.c_str()) != 1)
+        return unusable_tls_file(tls.ciphers);
+    if (tls.accepts_old_servers) accept_old_servers(context.get());
+    if (tls.verify_peer) LVT_TRY(load_authorities(context.get(), tls.cacertfile));
+    if (!tls.certfile.empty()) LVT_TRY(load_identity(context.get(), tls));
+    return context;
+}
+
 Result<std::shared_ptr<SSL_CTX>> SharedTlsContext::get() {
     const std::string authorities =
-        tls_.cacertfile.empty() ? X509_get_default_cert_file() : tls_.cacertfile;
+        tls_.cacertfile.empty() ? system_authorities_file() : tls_.cacertfile;
     std::vector<std::filesystem::file_time_type> write_times;
     for (const std::string* const file : {&authorities, &tls_.certfile, &tls_.keyfile}) {
         std::error_code ignored;
@@ -125,16 +164,11 @@ Result<std::shared_ptr<SSL_CTX>> SharedTlsContext::get() {
     if (context_ && write_times == write_times_ &&
         (tls_.cacertfile.empty() || !has_expired_authority(context_.get())))
         return context_;
-    ERR_clear_error();
-    std::shared_ptr<SSL_CTX> context(SSL_CTX_new(TLS_client_method()), SSL_CTX_free);
-    if (!context) return Error{ErrorKind::io, take_tls_error("no memory for TLS")};
-    SSL_CTX_set_mode(context.get(), SSL_MODE_RELEASE_BUFFERS);
-    accept_old_servers(context.get(), tls_);
-    if (tls_.verify_peer) LVT_TRY(load_authorities(context.get(), tls_.cacertfile));
-    if (!tls_.certfile.empty()) LVT_TRY(load_identity(context.get(), tls_));
+    Result<std::shared_ptr<SSL_CTX>> context = make_client_context(tls_);
+    if (context.has_error()) return context;
     write_times_ = std::move(write_times);
-    context_ = std::move(context);
+    context_ = std::move(*context);
     return context_;
 }
 
-}  // namespace lvt::broker
+}  // namespace lvt
