@@ -41,7 +41,7 @@ CASES = (
     Case("a stream in RocksDB", STREAM, SMALL_JOURNAL),
     Case("one of 100 interleaved streams", STREAM, queues=100),
     Case("all of 100 interleaved streams", STREAM, queues=100, queues_read=100),
-    Case("a backlog in scratch pages", QUEUE),
+    Case("a backlog in the journal", QUEUE),
     Case("a backlog in the journal, after a restart", QUEUE, restarts=True),
     Case("a backlog in RocksDB, after a restart", QUEUE, SMALL_JOURNAL, restarts=True),
 )

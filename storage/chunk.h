@@ -13,8 +13,9 @@
 namespace lvt::storage {
 
 inline constexpr std::size_t kChunkBytesMax = 64 * 1024;
-/// A content for several queues is stored once where its copies would be larger than this together.
-inline constexpr std::size_t kSharedBytesMin = 4 * 1024;
+/// A content that is stored once for several queues takes this much more for each of them, and for its key. So it is
+/// stored that way if its copies would be larger.
+inline constexpr std::size_t kReferenceBytes = 33;
 
 struct LaneKey {
     std::uint8_t priority = 0;

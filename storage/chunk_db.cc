@@ -362,6 +362,8 @@ rocksdb::ColumnFamilyOptions ChunkDbOfRocks::family_options(Space space) {
     table.format_version = 5;
     table.checksum = rocksdb::kXXH3;
     table.block_size = 16 * 1024;
+    // With this index, a seek reads no block of a table that has only later keys to offer.
+    table.index_type = rocksdb::BlockBasedTableOptions::kBinarySearchWithFirstKey;
     table.cache_index_and_filter_blocks = true;
     table.block_cache = cache_;
     rocksdb::ColumnFamilyOptions options;
@@ -377,8 +379,8 @@ rocksdb::ColumnFamilyOptions ChunkDbOfRocks::family_options(Space space) {
     if (space == Space::messages || space == Space::bodies) {
         options.disable_auto_compactions = !options_.compacts_itself;
         options.write_buffer_size = std::max<std::uint64_t>(options_.memtable_bytes / 3, 8 << 20);
-        options.level0_slowdown_writes_trigger = 40;
-        options.level0_stop_writes_trigger = 80;
+        // Level 0 may hold a whole backlog, and the first compaction of it must not stop the journal.
+        options.level0_slowdown_writes_trigger = options.level0_stop_writes_trigger = 1 << 20;
         options.max_bytes_for_level_base = 512 << 20;
         options.target_file_size_base = 64 << 20;
         options.arena_block_size = 1 << 20;
@@ -403,7 +405,8 @@ Result<bool> ChunkDbOfRocks::sweep(bool is_thorough) {
     Result<bool> outcome = true;
     for (TableSweeper& sweeper : sweepers_) {
         rocksdb::Status status = sweeper.sweep(is_thorough);
-        if (status.ok() && !compacts_itself()) status = sweeper.merge_small_tables();
+        if (status.ok() && !compacts_itself())
+            status = sweeper.merge_small_tables(level0_tables_max(options_.open_tables_max));
         if (status.ok() || outcome.has_error()) continue;
         outcome = status.IsAborted() ? Result<bool>(false) : to_error(status, options_.dir);
     }

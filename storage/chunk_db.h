@@ -17,6 +17,15 @@ class FileSystem;
 
 namespace lvt::storage {
 
+/// A table from a flush has at most about this size.
+inline constexpr std::uint64_t kFlushedTableBytes = 16 << 20;
+/// Returns how many tables of a key space may stay as they were flushed. A read opens all of them.
+constexpr std::size_t level0_tables_max(int open_tables_max) {
+    constexpr std::size_t kMax = 256;
+    return open_tables_max == 0 ? kMax
+                                : std::min(kMax, static_cast<std::size_t>(open_tables_max) / 2);
+}
+
 class ChunkDb {
 public:
     enum class Space { meta, state, messages, bodies };

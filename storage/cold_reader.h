@@ -11,7 +11,4 @@ namespace lvt::storage {
 Result<ColdBatch> read_cold(
     ChunkDb& db, const StoredLanes& lanes, const ColdRead& read, const NewestLive& live);
 
-/// A content of `bytes` octets that is not in its chunk; nothing where it, or a part of it, is not there.
-Result<std::optional<Bytes>> read_body(ChunkDb& db, const BodyRef& ref, std::uint64_t bytes);
-
 }  // namespace lvt::storage

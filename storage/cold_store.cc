@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <limits>
 #include <system_error>
 
 namespace lvt::storage {
@@ -16,7 +15,7 @@ namespace {
 /// A retirement is cut into writes of about this size, which bounds its memory.
 constexpr std::size_t kStepBytes = 4 << 20;
 /// One of RocksDB's compactions writes at most this much before it frees anything.
-constexpr std::uint64_t kCompactionBytesMax = std::uint64_t{2} << 30;
+constexpr std::uint64_t kCompactionBytesMax = std::uint64_t{4} << 30;
 
 using Space = ChunkDb::Space;
 
@@ -30,8 +29,7 @@ Result<void> ColdStore::open(bool tolerates_damage) {
     options.memtable_bytes = store_.options.memtable_bytes;
     options.cache_bytes = store_.options.cache_bytes;
     options.open_tables_max = store_.options.open_tables_max;
-    options.compacts_itself =
-        !tolerates_damage && compaction_fits(std::numeric_limits<std::uint64_t>::max());
+    options.compacts_itself = false;
     options.file_system = rocks_files_;
     options.log = &store_.log;
     options.on_error = [this](Error error) {
@@ -225,7 +223,10 @@ Result<void> ColdStore::forget_gone() {
 }
 
 bool ColdStore::compaction_fits(std::uint64_t cold_bytes) const {
-    if (store_.is_damaged()) return false;
+    // A compaction writes live messages again, which pays only if reads would open too many tables.
+    const std::uint64_t uncompacted_max =
+        level0_tables_max(store_.options.open_tables_max) * kFlushedTableBytes;
+    if (store_.is_damaged() || cold_bytes <= uncompacted_max) return false;
     const Result<std::uint64_t> free = store_.free_bytes();
     if (free.has_error()) return true;
     const std::uint64_t journal = journal_.log().bytes();

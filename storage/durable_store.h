@@ -76,6 +76,7 @@ struct ColdBatch {
     std::string damage = {};
     /// See ColdRead.
     bool is_replay = false;
+    ReadPurpose purpose = {};
 };
 
 struct StoreHealth {
@@ -105,7 +106,7 @@ struct StoreEvents {
     /// The journal wants to retire commits up to `last`: answer with provide_snapshot(), as of a commit >= last (the last one
     /// appended will do). Not asked again before on_retired.
     std::function<void(Lsn last)> on_want_snapshot;
-    /// Messages of commits up to `last` that the snapshot showed as alive can now be had by read().
+    /// The commits up to `last` have left the journal.
     std::function<void(Lsn last)> on_retired;
     /// The answer to take_page().
     std::function<void(Page)> on_page;
@@ -148,10 +149,10 @@ public:
 
     /// `lsn` is the last one plus one. Durable when on_durable says so. A commit should stay below 2 MB.
     virtual void append(Lsn lsn, Draft record) = 0;
-    /// Replies through on_read with messages that recover() found, or that were retired since.
+    /// Replies through on_read with messages of durable commits.
     virtual void read(const ColdRead& read) = 0;
-    /// From here on read() also gives what was appended since recover() and is durable by now. Only
-    /// the first call reads the journal for that, so it should come early.
+    /// Starts to index new commits while they are written. Otherwise the first read() does that,
+    /// and must go through the journal first.
     virtual void follow_journal() = 0;
     /// The answer to on_want_snapshot. It is used once its as_of is durable.
     virtual void provide_snapshot(StateSnapshot snapshot) = 0;
@@ -162,7 +163,7 @@ public:
 
     /// Keeps it in memory until it is on the disk; on_pages_settled tells.
     virtual void write_page(PageId id, Draft bytes) = 0;
-    /// Gives it back and forgets it.
+    /// Gives back a copy. The page stays until it is dropped.
     virtual void take_page(PageId id) = 0;
     virtual void drop_page(PageId id) = 0;
 

@@ -13,19 +13,25 @@ constexpr std::size_t kEntryBytes = 32;
 
 Lsn lsn_before(Lsn lsn) { return Lsn{lsn.value() - 1}; }
 
+/// Returns true if the first stretch may have a message that the read wants.
+bool begins_wanted(std::span<const JournalIndex::Stretch> stretches, const ColdRead& read) {
+    const Seq end = stretches.size() > 1 ? std::min(stretches[1].first, read.to) : read.to;
+    return read.next_wanted(stretches.front().first) < end;
+}
+
 /// Removes the first exact stretches, and returns their slices: one, and more within the limits.
 std::vector<JournalSlice> take_slices(
-    std::span<const JournalIndex::Stretch>& stretches, Seq to, std::uint64_t bytes_max,
-    std::size_t count_max) {
+    std::span<const JournalIndex::Stretch>& stretches, const ColdRead& read,
+    std::uint64_t bytes_max, std::size_t count_max) {
     std::vector<JournalSlice> slices;
     std::uint64_t bytes = 0;
-    for (const JournalIndex::Stretch& stretch : stretches) {
+    for (; !stretches.empty(); stretches = stretches.subspan(1)) {
+        const JournalIndex::Stretch& stretch = stretches.front();
         bytes += stretch.length;
         const bool fits = slices.empty() || (bytes <= bytes_max && slices.size() < count_max);
-        if (!stretch.is_exact() || stretch.first >= to || !fits) break;
+        if (!stretch.is_exact() || !begins_wanted(stretches, read) || !fits) break;
         slices.push_back(stretch.slice());
     }
-    stretches = stretches.subspan(slices.size());
     return slices;
 }
 
@@ -52,7 +58,7 @@ public:
             // Recovery did not keep this message, so its pieces may have been deleted.
             if (message->body_id != 0 && !index_.knows_body(message->body_id)) return {};
             for (const Target& target : message->targets) {
-                if (target.queue != read.queue || target.seq < read.from || target.seq >= read.to)
+                if (target.queue != read.queue || !read.wants(target.seq, message->header.priority))
                     continue;
                 all.push_back(
                     {{target.seq, message->header, keep(message->content)},
@@ -185,12 +191,18 @@ Result<void> JournalReader::find_all(
     const Sources& from, const ColdRead& read, Finds& finds, Seq& covered) {
     const SliceVisitor add_slice = [&](const SharedBytes& entries) {
         finds.read_bytes += entries.size();
-        const auto share = [&](ByteView content) { return entries.share(content); };
+        const auto share = [&](ByteView content) {
+            return read.leaves_out() ? SharedBytes::copy_of(content) : entries.share(content);
+        };
         return finds.add(read, RecordReader::of_entries(entries), share);
     };
     std::uint64_t largest = 0;
     std::span<const JournalIndex::Stretch> rest = index_.stretches(read.queue, read.from);
     while (!rest.empty() && rest.front().first < read.to) {
+        if (!begins_wanted(rest, read)) {
+            rest = rest.subspan(1);
+            continue;
+        }
         const JournalIndex::Stretch& next = rest.front();
         const std::uint64_t before = finds.bytes;
         // What read() cuts off a stretch is read again, so a batch ends with a whole one if it can.
@@ -201,7 +213,7 @@ Result<void> JournalReader::find_all(
         if (next.is_exact()) {
             // The steps start small, because a small slice may refer to a large content in pieces.
             const std::vector<JournalSlice> slices =
-                take_slices(rest, read.to, read.bytes_max - before, finds.all.size());
+                take_slices(rest, read, read.bytes_max - before, finds.all.size());
             LVT_TRY(from.slices(slices, add_slice));
         } else {
             LVT_TRY(find_in_commits(from, read, next.begin, next.end(), finds));
@@ -212,9 +224,11 @@ Result<void> JournalReader::find_all(
     // A commit may have many late messages, and is read once for all of them.
     std::map<Lsn, ColdRead> late_reads;
     for (const JournalIndex::Late& late : index_.late(read.queue)) {
-        if (late.seq < read.from || late.seq >= covered) continue;
-        late_reads.try_emplace(late.lsn, ColdRead{read.queue, late.seq}).first->second.to =
-            late.seq + 1;
+        if (read.next_wanted(late.seq) != late.seq || late.seq >= covered) continue;
+        ColdRead& one =
+            late_reads.try_emplace(late.lsn, ColdRead{read.queue, late.seq}).first->second;
+        one.to = late.seq + 1;
+        one.only.push_back(late.seq);
     }
     for (const auto& [lsn, range] : late_reads)
         LVT_TRY(find_in_commits(from, range, lsn, lsn, finds));

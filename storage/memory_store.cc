@@ -207,9 +207,8 @@ void MemoryStore::write_page(PageId id, Draft bytes) {
 
 void MemoryStore::take_page(PageId id) {
     events_queued_.push_back([this, id] {
-        auto page = pages_.extract(id);
-        ASSERT(page);
-        events_.on_page({id, std::move(page.mapped())});
+        ASSERT(pages_.contains(id));
+        events_.on_page({id, Bytes(pages_[id])});
     });
 }
 
@@ -217,9 +216,11 @@ void MemoryStore::drop_page(PageId id) { ASSERT(pages_.erase(id) == 1); }
 
 void MemoryStore::read(const ColdRead& read) {
     events_queued_.push_back([this, read] {
+        follow_journal();
         ColdBatch batch = find(read);
         if (alter_reads) alter_reads(batch);
         batch.is_replay = read.is_replay;
+        batch.purpose = read.purpose;
         events_.on_read(std::move(batch));
     });
 }
@@ -230,7 +231,9 @@ ColdBatch MemoryStore::find(const ColdRead& read) {
     const auto live = [this] { return std::make_shared<const LiveIndex>(live_); };
     Result<ColdBatch> batch = recovered_.read(sources(), read, live);
     ASSERT(batch.has_value());
-    merge(*batch, cold_batch({read.queue, read.from, batch->covered, read.bytes_max}));
+    ColdRead older = read;
+    older.to = batch->covered;
+    merge(*batch, cold_batch(older));
     return std::move(*batch);
 }
 
@@ -242,6 +245,7 @@ ColdBatch MemoryStore::cold_batch(const ColdRead& read) const {
     const auto& all = messages->second;
     for (auto at = all.lower_bound(read.from); at != all.end() && at->first < read.to; ++at) {
         const ColdMessage& cold = at->second;
+        if (!read.wants(at->first, cold.header.priority)) continue;
         Bytes content = cold.content;
         if (cold.body_id != 0) {
             const auto body = bodies_.find(cold.body_id);

@@ -71,7 +71,8 @@ void Retirement::take_message(Lsn lsn, std::uint32_t index, const MessageEntry& 
     message.content_bytes = entry.content_bytes;
     if (entry.body_id != 0) {
         message.body = BodyRef{BodyRef::Source::pieces, entry.body_id, 0};
-    } else if (targets.size() > 1 && targets.size() * entry.content.size() > kSharedBytesMin) {
+    } else if (
+        (targets.size() - 1) * entry.content.size() > (targets.size() + 1) * kReferenceBytes) {
         message.body = BodyRef{BodyRef::Source::shared, lsn.value(), index};
         message.content = {};
         batch_.put(

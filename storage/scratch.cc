@@ -97,14 +97,13 @@ void Scratch::serve_take(PageId id, std::unique_lock<std::mutex>& lock) {
     std::optional<Draft> unwritten = take_unwritten(id);
     lock.unlock();
     if (unwritten) {
-        events_.on_pages_settled(unwritten->size());
-        events_.on_page({id, std::move(*unwritten).take().join()});
-    } else if (const auto found = places_.extract(id)) {
-        const Place place = found.mapped();
-        Result<SharedBytes> bytes = read_page(place);
+        Bytes bytes = std::move(*unwritten).take().join();
+        events_.on_page({id, Bytes(bytes)});
+        write(id, std::move(bytes));
+    } else if (const auto found = places_.find(id); found != places_.end()) {
+        Result<SharedBytes> bytes = read_page(found->second);
         if (bytes.has_error()) log_.log(LogLevel::error, "{}", bytes.error().message);
         events_.on_page({id, bytes.has_value() ? std::move(*bytes) : SharedBytes()});
-        give_space_back(place);
     }
     lock.lock();
 }

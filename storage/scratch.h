@@ -1,5 +1,5 @@
 // Scratch: pages of messages that the core has put out of memory. They end with the process: one file, written from its end on; what is
-// taken back or dropped is a hole in it. No page is ever synced. What a process leaves of the file the next one removes, in the background.
+// dropped is a hole in it. No page is ever synced. What a process leaves of the file the next one removes, in the background.
 //
 // A page stays in memory until it is written; on a full disk it stays there and is tried again.
 // Its checksum stays in memory. A page that cannot be read back unchanged is logged, and comes back
@@ -45,7 +45,7 @@ public:
     // Any thread. None of them waits for a disk.
 
     void write(PageId id, Draft page);
-    /// on_page brings it, and it is forgotten here.
+    /// on_page brings a copy.
     void take(PageId id);
     void drop(PageId id);
 

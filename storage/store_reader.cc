@@ -23,6 +23,7 @@ void StoreReader::start() {
 }
 
 void StoreReader::read(const ColdRead& read) {
+    follow_journal();
     thread_.tell([&] { reads_.push_back(read); });
 }
 
@@ -79,12 +80,13 @@ Result<void> StoreReader::run() {
             LVT_TRY(follow());
             continue;
         }
-        const ColdRead read = reads_.front();
+        const ColdRead read = std::move(reads_.front());
         reads_.pop_front();
         lock.unlock();
         Result<ColdBatch> batch = find(read);
         if (batch.has_error()) return std::move(batch).error();
         batch->is_replay = read.is_replay;
+        batch->purpose = read.purpose;
         store_.events().on_read(std::move(*batch));
     }
 }
@@ -108,7 +110,8 @@ Result<ColdBatch> StoreReader::find(const ColdRead& read) {
         if (recovered.has_error()) return recovered;
         ChunkDb* const db = cold_.db();
         if (db != nullptr) {
-            const ColdRead older{rest.queue, rest.from, recovered->covered, rest.bytes_max};
+            ColdRead older = rest;
+            older.to = recovered->covered;
             Result<ColdBatch> stored = read_cold(
                 *db, cold_.lanes().get(read.queue), older, [this] { return cold_.live(); });
             if (stored.has_error() && stored.error().kind == ErrorKind::corrupt) {

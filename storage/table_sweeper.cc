@@ -4,6 +4,7 @@
 #include "protocol/base/byte_writer.h"
 #include "protocol/base/random.h"
 #include "storage/chunk.h"
+#include "storage/chunk_db.h"
 
 #include <rocksdb/sst_file_reader.h>
 
@@ -27,7 +28,6 @@ constexpr std::size_t kDeadSampleShare = 4;
 /// Above this number of tables in level 0, small ones are merged.
 constexpr std::size_t kLevel0TablesMax = 8;
 constexpr std::size_t kMergedTables = 4;
-constexpr std::uint64_t kMergedBytesMax = std::uint64_t{64} << 20;
 
 /// Returns the message that is likely to be settled last, or an unknown one if the entry does not
 /// decode.
@@ -156,8 +156,9 @@ rocksdb::Status TableSweeper::sweep(bool is_thorough) {
     return outcome;
 }
 
-rocksdb::Status TableSweeper::merge_small_tables() {
-    for (auto files = find_small_tables(); !files.empty(); files = find_small_tables()) {
+rocksdb::Status TableSweeper::merge_small_tables(std::size_t tables_max) {
+    for (auto files = find_small_tables(tables_max); !files.empty();
+         files = find_small_tables(tables_max)) {
         std::vector<std::string> names;
         names.reserve(files.size());
         for (const rocksdb::SstFileMetaData& file : files) names.push_back(file.name);
@@ -172,7 +173,7 @@ rocksdb::Status TableSweeper::merge_small_tables() {
     return {};
 }
 
-std::vector<rocksdb::SstFileMetaData> TableSweeper::find_small_tables() {
+std::vector<rocksdb::SstFileMetaData> TableSweeper::find_small_tables(std::size_t tables_max) {
     rocksdb::ColumnFamilyMetaData family;
     db_.GetColumnFamilyMetaData(family_, &family);
     const std::span<const rocksdb::SstFileMetaData> files = family.levels.front().files;
@@ -182,7 +183,7 @@ std::vector<rocksdb::SstFileMetaData> TableSweeper::find_small_tables() {
         return found != tables_.end() && (found->second.is_damaged || found->second.resists_merge);
     };
     std::span<const rocksdb::SstFileMetaData> best;
-    std::uint64_t least = kMergedBytesMax;
+    std::uint64_t least = (files.size() > tables_max ? kMergedTables : 1) * kFlushedTableBytes;
     for (std::size_t first = 0; first + kMergedTables <= files.size(); ++first) {
         const auto run = files.subspan(first, kMergedTables);
         std::uint64_t bytes = 0;

@@ -43,7 +43,8 @@ public:
     rocksdb::Status sweep(bool is_thorough);
     /// Merges small neighbours in level 0, all of whose tables a read holds open. That is needed
     /// while RocksDB does not compact by itself. It must follow a sweep, and has the same results.
-    rocksdb::Status merge_small_tables();
+    /// Tables of a usual size are merged only if there are more than `tables_max`.
+    rocksdb::Status merge_small_tables(std::size_t tables_max);
 
 private:
     struct Table {
@@ -63,7 +64,7 @@ private:
     /// Returns nothing if the table cannot be opened.
     std::optional<Table> load(const rocksdb::LiveFileMetaData& file) const;
     /// Returns the neighbours in level 0 that are the cheapest to merge, or none if that is not due.
-    std::vector<rocksdb::SstFileMetaData> find_small_tables();
+    std::vector<rocksdb::SstFileMetaData> find_small_tables(std::size_t tables_max);
     std::optional<std::uint64_t> free_bytes() const;
     bool has_ample_room_for(std::uint64_t bytes) const {
         return free_bytes().value_or(0) >= 2 * bytes;

@@ -5,6 +5,7 @@
 #include "protocol/base/shared_bytes.h"
 #include "protocol/base/strong_id.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <vector>
 
@@ -65,9 +66,18 @@ struct MessageHeader {
     std::uint32_t delivery_count = 0;
     /// Hand-outs that failed and count as poison.
     std::uint32_t return_count = 0;
+    /// Messages with the same priority lie together, and a read can choose them. 0 = unknown.
     std::uint8_t priority = 0;
 
     bool operator==(const MessageHeader&) const = default;
+};
+
+/// Tells the caller of a read what the reply is for. The store only repeats it.
+struct ReadPurpose {
+    enum class Kind : std::uint8_t { range, level, reserved, page };
+    Kind kind = Kind::range;
+    /// This is the level or the ID of the page.
+    std::uint64_t number = 0;
 };
 
 /// Requests the stored messages of a queue in [from, to): about `bytes_max`, and at least one.
@@ -78,6 +88,30 @@ struct ColdRead {
     std::size_t bytes_max = 0;
     /// The messages are for the readers of a stream. The store only repeats this in its reply.
     bool is_replay = false;
+    ReadPurpose purpose = {};
+    /// Messages whose priority is known and lies outside these bounds are left out.
+    std::uint8_t priority_min = 0;
+    std::uint8_t priority_max = UINT8_MAX;
+    /// If this is not empty, all other seqs are left out. It ascends.
+    std::vector<Seq> only = {};
+
+    bool wants_priority(std::uint8_t priority) const {
+        return priority == 0 || (priority_min <= priority && priority <= priority_max);
+    }
+    /// Returns the first seq from `seq` on that is not left out, or one that is not below `to`.
+    Seq next_wanted(Seq seq) const {
+        seq = std::max(seq, from);
+        if (only.empty()) return seq;
+        const auto found = std::ranges::lower_bound(only, seq);
+        return found == only.end() ? std::max(seq, to) : *found;
+    }
+    bool wants(Seq seq, std::uint8_t priority) const {
+        return seq < to && next_wanted(seq) == seq && wants_priority(priority);
+    }
+    /// Such a read copies its messages, because a shared buffer would keep the others in memory.
+    bool leaves_out() const {
+        return !only.empty() || priority_min > 0 || priority_max < UINT8_MAX;
+    }
 };
 
 /// A message as it comes back from disk. It may share its buffer with its neighbours.

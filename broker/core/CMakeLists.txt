@@ -73,6 +73,9 @@ leveret_library(leveret_core CORE_HEADERS
         methods/transactions.cc
         peer/peer_item.cc
         peer/remote_unacked.cc
+        delivery/pages.cc
+        delivery/scratch_blocks.cc
+        queue/cold_levels.cc
         queue/cold_messages.cc
         record/deduplication_record.cc
         record/filter_ids.cc
@@ -82,6 +85,7 @@ leveret_library(leveret_core CORE_HEADERS
         queue/key_table.cc
         queue/message_tail.cc
         queue/page_codec.cc
+        queue/page_index.cc
         queue/paged_ring.cc
         queue/pending_dead_letters.cc
         queue/queue.cc

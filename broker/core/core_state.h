@@ -88,14 +88,14 @@ public:
     }
     void on_durable(storage::Lsn lsn, Time now);
     void on_want_snapshot();
-    void on_retired(storage::Lsn last) { paging_.on_retired(last); }
+    void on_retired(storage::Lsn /*last*/) { paging_.reclaim_when_empty(); }
     void on_read(LoadedBatch batch, Time now) {
         core_.now = now;
         if (!catch_up_.on_read(batch)) arrived_from_disk(paging_.on_read(std::move(batch)));
     }
     void on_page(LoadedPage page, Time now) {
         core_.now = now;
-        arrived_from_disk(paging_.on_page(std::move(page)));
+        for (Queue* const queue : paging_.on_page(page)) arrived_from_disk(queue);
     }
     void on_pages_settled(std::uint64_t bytes) { paging_.on_pages_settled(bytes); }
     void on_alarm(AlarmState alarm, Time now) {

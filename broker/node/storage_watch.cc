@@ -41,7 +41,8 @@ std::vector<std::string> StorageWatch::problems() const {
             "queue '{}' in vhost '{}' is stopped by damaged messages{}",
             queue->entry.name,
             queue->entry.vhost->name(),
-            queue->has_damaged_page ? " in the scratch file; restart the broker" : ""));
+            queue->has_damaged_page ? " among those that it has paged out; restart the broker"
+                                    : ""));
     }
     if (const std::string damage = store_.health().damage; !damage.empty())
         problems.push_back("stored data is damaged: " + damage);

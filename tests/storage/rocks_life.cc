@@ -93,11 +93,14 @@ bool RocksLife::retire_early() {
 }
 
 std::vector<StoredMessage> RocksLife::read_all(QueueUid queue, std::size_t bytes_max) {
+    return read_all({queue, 1, model.state().queues.at(queue).next_seq, bytes_max});
+}
+
+std::vector<StoredMessage> RocksLife::read_all(ColdRead read) {
     std::vector<StoredMessage> all;
-    const Seq end = model.state().queues.at(queue).next_seq;
-    for (Seq from = 1; from < end; from = read_answer_->covered) {
+    for (Seq& from = read.from; from < read.to; from = read_answer_->covered) {
         read_answer_.reset();
-        store_->read({queue, from, end, bytes_max});
+        store_->read(read);
         if (!wait([this] { return read_answer_.has_value(); })) return all;
         EXPECT_GT(read_answer_->covered, from);
         EXPECT_EQ(read_answer_->from, from);

@@ -32,6 +32,8 @@ public:
     void pump();
 
     std::vector<StoredMessage> read_all(QueueUid queue, std::size_t bytes_max);
+    /// Repeats the read until it has covered its range.
+    std::vector<StoredMessage> read_all(ColdRead read);
     /// Reads every queue and compares.
     void check();
 

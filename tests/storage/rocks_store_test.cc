@@ -131,13 +131,40 @@ TEST(RocksStoreReads, AFollowedJournalIsIndexedWithoutReadingIt) {
     life.store().follow_journal();
     for (int i = 0; i < 200; ++i) life.commit();
     ASSERT_TRUE(life.wait_durable());
-    life.store().follow_journal();
     const QueueUid queue = life.model.queues().front();
     const std::vector<StoredMessage> messages = life.read_all(queue, 1 << 20);
     EXPECT_EQ(messages.size(), life.model.state().queues.at(queue).live.size());
     std::uint64_t bytes = 0;
     for (const StoredMessage& message : messages) bytes += message.content.size();
     EXPECT_LT(fs.read_bytes() - before, 2 * bytes);
+}
+
+TEST_F(RocksStoreTest, AReadLeavesOutOtherSeqsAndPriorities) {
+    options_.journal_bytes_max = 1 << 30;
+    RocksLife life(fs_, options_, 5, {.queues = 3, .settles = 0});
+    ASSERT_TRUE(life.open());
+    for (int i = 0; i < 400; ++i) {
+        life.commit();
+        if (i != 200) continue;
+        ASSERT_TRUE(life.wait_durable() && life.retire_early());
+    }
+    ASSERT_TRUE(life.wait_durable());
+    const QueueUid queue = life.model.queues().front();
+    const std::vector<StoredMessage> all = life.read_all(queue, 20'000);
+    ASSERT_GT(all.size(), 100u);
+    for (const Seq step : {1, 2, 37}) {
+        ColdRead read{queue, 1, all.back().seq + 1, 20'000};
+        read.priority_max = step == 2 ? 4 : 5;
+        for (Seq seq = 1; seq < read.to; seq += step) read.only.push_back(seq);
+        std::vector<StoredMessage> wanted = all;
+        std::erase_if(wanted, [&](const StoredMessage& one) {
+            return (one.seq - 1) % step != 0 || one.header.priority > read.priority_max;
+        });
+        const auto fields = [](const StoredMessage& one) {
+            return std::pair(one.seq, ByteView(one.content));
+        };
+        EXPECT_TRUE(std::ranges::equal(life.read_all(read), wanted, {}, fields, fields)) << step;
+    }
 }
 
 TEST_F(RocksStoreTest, RetiresByItselfAboveItsBudget) {

@@ -33,10 +33,11 @@ protected:
         EXPECT_FALSE(failure) << failure.value_or(Error{}).message;
     }
 
-    Bytes take(std::uint64_t id) {
+    Bytes take(std::uint64_t id, bool drops = true) {
         scratch.take(PageId(id));
         std::unique_lock lock(mutex);
         changed.wait(lock, [&] { return pages.contains(PageId(id)); });
+        if (drops) scratch.drop(PageId(id));
         return pages.extract(PageId(id)).mapped();
     }
     void wait_until_settled(std::uint64_t bytes) {
@@ -85,7 +86,9 @@ TEST_F(ScratchTest, ATruncatedPageIsNotReturned) {
 TEST_F(ScratchTest, AnEmptyFileGoesAtTheEnd) {
     scratch.write(PageId(1), Bytes("page"));
     wait_until_settled(4);
+    EXPECT_EQ(take(1, false), "page");
     EXPECT_EQ(take(1), "page");
+    while (*fs.open("/d/scratch", OpenMode::read).value()->size() > 0) std::this_thread::yield();
     scratch.stop();
     EXPECT_FALSE(*fs.exists("/d/scratch"));
 }

@@ -77,8 +77,6 @@ bool QueueReset::drop_waiting(Queue& queue) {
         if (pending->size() > 0) return false;
     }
     if (DelayedMessages* const delayed = queue.delayed.get()) {
-        while (delayed->move_one(end_ms)) {
-        }
         while (const auto entry = delayed->take_due(end_ms)) drop(*entry);
         paging_.load_page(queue, delayed->wanted_page(end_ms));
         if (delayed->size() > 0) return false;

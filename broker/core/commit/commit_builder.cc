@@ -290,6 +290,7 @@ void CommitBuilder::write_messages(
 
 storage::MessageHeader CommitBuilder::header_of(const Pending& pending) {
     storage::MessageHeader header;
+    header.priority = stored_priority(pending.message->priority());
     header.published_at_ms = pending.published_at_ms;
     header.delivery_count = pending.delivery_count;
     header.return_count = pending.return_count;

@@ -59,7 +59,9 @@ public:
     // It goes with the next commit, or at `deadline`.
     /// The message is done with: acked, discarded, moved.
     void settle(Queue& queue, storage::Seq seq, const Message& message, Milliseconds deadline);
-    void settle_page(Queue& queue, const QueuePage& page, Milliseconds deadline);
+    void settle_page(
+        Queue& queue, const QueuePage& page, const std::vector<storage::SeqRun>& stored,
+        Milliseconds deadline);
     /// All that is in the store only.
     void settle_cold(Queue& queue, Milliseconds deadline);
     /// Settles messages without reading them, because they are lost or a stream has dropped them.

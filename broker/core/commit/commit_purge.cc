@@ -3,9 +3,11 @@
 
 namespace lvt::broker {
 
-void CommitBuilder::settle_page(Queue& queue, const QueuePage& page, Milliseconds deadline) {
+void CommitBuilder::settle_page(
+    Queue& queue, const QueuePage& page, const std::vector<storage::SeqRun>& stored,
+    Milliseconds deadline) {
     std::uint64_t count = 0;
-    for (const storage::SeqRun& run : page.persistent) {
+    for (const storage::SeqRun& run : stored) {
         queue.changes.settle_run(run);
         count += run.count;
     }

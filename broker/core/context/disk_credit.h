@@ -45,8 +45,8 @@ public:
     bool fits(const QueueEntry& target, const Message& copy, std::uint64_t others_bytes = 0) const;
     /// Returns a target for which the copy does not fit, or null.
     const QueueEntry* find_lacking(const Route& route, const Message& copy) const;
-    /// Charges a copy that goes to another node, and so into none of this node's commits.
-    void charge_sent(const Message& copy) { sent_bytes_ += copy.charge(); }
+    /// Charges what goes into none of this node's commits, but to another node or the scratch file.
+    void charge_sent(std::uint64_t bytes) { sent_bytes_ += bytes; }
 
 private:
     bool fits_in(std::uint64_t granted, std::uint64_t bytes, DiskUse use) const {

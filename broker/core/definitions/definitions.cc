@@ -173,8 +173,6 @@ void Definitions::carry_out(PutQueue& command) {
         const bool was_here = found->here != nullptr;
         change(command, true);
         if (found->here && !was_here) {
-            // The messages that RestoreMessages has stored are in the journal.
-            core_.output.store.push_back(FollowJournalRequest{});
             queue_limits_.restore(*found->here);
             queue_limits_.apply_settings(*found);
         }

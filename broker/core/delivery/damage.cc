@@ -48,7 +48,7 @@ std::vector<storage::Seq> find_unreadable(
             while (stored != batch.messages.end() && stored->seq < seq) ++stored;
             const bool is_stored = stored != batch.messages.end() && stored->seq == seq;
             if (is_stored ? stored->message.has_value() : !is_exact) continue;
-            if (here && (here->is_settled(seq) || here->order.is_taken_ahead(seq))) continue;
+            if (here && (here->is_settled(seq) || here->order.has_left_cold(seq))) continue;
             unreadable.push_back(seq);
         }
     }
@@ -86,7 +86,7 @@ void note_damage(
 
 void note_damaged_page(CoreContext& core, Queue& queue) {
     const std::string text = fmt::format(
-        "queue '{}' in vhost '{}' cannot read its messages from the scratch file",
+        "queue '{}' in vhost '{}' cannot read messages that it has paged out",
         queue.entry.name,
         queue.entry.vhost->name());
     add_finding(core, queue.entry, text, queue.entry.replicated);
@@ -94,7 +94,7 @@ void note_damaged_page(CoreContext& core, Queue& queue) {
     core.log.log(
         LogLevel::critical,
         "{}. The queue delivers nothing from there on until it is purged, fails over, or the "
-        "broker restarts. Persistent messages in durable queues do not depend on that file",
+        "broker restarts",
         text);
 }
 

@@ -22,7 +22,7 @@ std::vector<storage::Seq> find_lost(const QueueEntry& queue, const LoadedBatch& 
 void note_damage(
     CoreContext& core, const QueueEntry& queue, const LoadedBatch& batch, storage::Seq seq);
 
-/// Stops the queue in front of a page of the scratch file that cannot be read, and reports that.
+/// Stops the queue in front of a page that cannot be read, and reports that.
 void note_damaged_page(CoreContext& core, Queue& queue);
 
 }  // namespace lvt::broker

@@ -227,13 +227,12 @@ void Dispatcher::open(Queue& queue) {
     const std::uint64_t now = passes_on ? kEndOfTime : core_.wall_ms();
     if (delayed.stalled && !release_due(queue, now)) return;
     while (!work.is_over() && queue.order.has_first() && queue.is_first_committed()) {
-        delayed.add(*queue.order.take(), now);
+        delayed.add(*queue.order.take());
         work.add_delayed();
     }
     if (queue.order.wants_page_in()) paging_.request_page_in(queue);
-    while (!work.is_over() && delayed.move_one(now)) work.add_delayed();
-    paging_.load_page(queue, delayed.wanted_page(now));
     if (!release_due(queue, now)) return;
+    paging_.load_page(queue, delayed.wanted_page(now));
     if (const auto at = delayed.next_check(now))
         queue_limits_.arm(
             queue, core_.now.monotonic + Milliseconds(static_cast<std::int64_t>(*at - now)));
@@ -255,7 +254,7 @@ bool Dispatcher::release_due(Queue& queue, std::uint64_t now) {
         if (now == kEndOfTime ? dead_letters_.pass_on_delayed(queue, *entry)
                               : dead_letters_.release_delayed(queue, *entry))
             continue;
-        delayed.add(*entry, now);
+        delayed.add(*entry);
         delayed.stalled = true;
         queue_limits_.retry_soon(queue);
         return false;
@@ -283,8 +282,9 @@ std::uint64_t Dispatcher::purge(Queue& queue) {
         queue.order.for_each_resident([&](const QueuedMessage& entry) {
             commits.settle(queue, entry.seq, *entry.message, deadline);
         });
-        queue.order.for_each_page(
-            [&](const QueuePage& page) { commits.settle_page(queue, page, deadline); });
+        queue.order.for_each_page([&](const QueuePage& page) {
+            commits.settle_page(queue, page, paging_.stored_runs(page.id), deadline);
+        });
         commits.settle_cold(queue, deadline);
     }
     paging_.drop_pages(queue);

@@ -2,13 +2,19 @@
 
 #include "broker/core/delivery/damage.h"
 #include "broker/core/delivery/dead_letter_marks.h"
+#include "broker/core/message/message_record.h"
 
 #include <algorithm>
+#include <span>
 
 namespace lvt::broker {
 
 namespace {
 
+using ReadKind = storage::ReadPurpose::Kind;
+
+constexpr Milliseconds kPagingPause{20};
+constexpr std::size_t kReservedAtOnce = 4096;
 constexpr std::size_t kReadBytes = 1024 * 1024;
 /// A read has this size if no consumer waits, so that only the first message's expiry matters.
 constexpr std::size_t kPeekBytes = 64 * 1024;
@@ -16,8 +22,8 @@ constexpr std::size_t kAllPeeksBytes = 16 * 1024 * 1024;
 /// When a queue is paged out, its head keeps the queue's share of the limit, within these bounds.
 constexpr std::uint64_t kHeadBytesMin = 2 * 1024;
 constexpr std::uint64_t kHeadBytesMax = 256 * 1024;
-/// One round writes at most this many bytes of messages to pages. A page (storage::Scratch) holds
-/// twice as much as the head keeps, and at least kPageBytesMin. One message may exceed that.
+/// One round writes at most this many bytes to the scratch file. A page holds twice as much
+/// as the head keeps, and at least kPageBytesMin. One message may exceed that.
 constexpr std::uint64_t kPagedAtOnce = 8 * 1024 * 1024;
 /// Paging out a message costs as much as this many bytes, in addition to its size.
 constexpr std::uint64_t kPagedMessageCost = 400;
@@ -73,17 +79,67 @@ void restore_counts(
                       (queue.delivered_before && queue.delivered_before->contains(entry.seq));
 }
 
+/// Gives a message that has left the cold range to `held`, which awaits it.
+void hold_awaited(CoreContext& core, Queue& queue, ReservedMessages& held, QueuedMessage entry) {
+    if (const MessageLease* const mark = awaited_mark(queue, entry.seq))
+        return resume_dead_letter(core, queue, std::move(entry), *mark);
+    queue.count_unacked(*entry.message);
+    const MessageLease* const lease =
+        &held == queue.held.get() ? queue.record.leases().find(entry.seq) : nullptr;
+    // A lease without a secret is that of a delayed retry.
+    if (lease && lease->secret == 0) held.count_retry(entry, core.retry_bytes);
+    held.add(std::move(entry));
+}
+
+/// Returns the first cold seq in [from, to) that `entries` lack, or `to`.
+storage::Seq first_unseen(
+    const Queue& queue, storage::Seq from, storage::Seq to,
+    std::span<const QueuedMessage> entries) {
+    if (from >= to) return to;
+    for (const storage::SeqRun& run : queue.record.settled().missing({from, to - from})) {
+        for (storage::Seq seq = run.first; seq < run.end(); ++seq) {
+            if (!entries.empty() && entries.front().seq == seq)
+                entries = entries.subspan(1);
+            else if (queue.is_cold(seq))
+                return seq;
+        }
+    }
+    return to;
+}
+
 }  // namespace
+
+void Paging::read(Queue& queue, ReadRequest request) {
+    queue.reading = true;
+    core_.output.store.emplace_back(std::move(request));
+}
+
+std::size_t Paging::read_bytes(const Queue& queue, bool much) const {
+    if (much || queue.delayed || queue.table || !queue.consumers.empty() ||
+        !queue.waiting_gets.empty())
+        return kReadBytes;
+    // A start reads from every queue, so the queues share one budget.
+    return std::clamp<std::uint64_t>(share_of_queue(core_.topology, kAllPeeksBytes), 1, kPeekBytes);
+}
 
 void Paging::request_page_in(Queue& queue, bool much) {
     if (queue.stream) return core_.list_to_run(queue);
     if (queue.reading || queue.is_stopped()) return;
-    queue.reading = true;
     const ColdRange& cold = queue.order.cold();
-    const bool wanted = much || queue.delayed || queue.table || !queue.consumers.empty() ||
-                        !queue.waiting_gets.empty();
-    core_.output.store.push_back(
-        ReadRequest{queue.uid, cold.from, cold.to, wanted ? kReadBytes : peek_bytes()});
+    read(queue, {queue.uid, cold.from, cold.to, read_bytes(queue, much)});
+}
+
+void Paging::read_level(Queue& queue, std::size_t level) {
+    if (queue.reading || queue.is_stopped()) return;
+    const ColdRange& cold = queue.order.cold();
+    const std::size_t bytes = read_bytes(queue, false);
+    if (cold.bytes <= bytes) return request_page_in(queue);
+    ReadRequest request{queue.uid, queue.order.levels().unread_from(level), cold.to, bytes};
+    request.purpose = {ReadKind::level, level};
+    const auto [lowest, highest] = queue.order.head().priorities_of(level);
+    request.priority_min = stored_priority(lowest);
+    request.priority_max = stored_priority(highest);
+    read(queue, std::move(request));
 }
 
 std::shared_ptr<const PagedPeek> Paging::peek(Queue& queue, const QueuePage& page) {
@@ -95,51 +151,40 @@ std::shared_ptr<const PagedPeek> Paging::peek(Queue& queue, const QueuePage& pag
 }
 
 std::shared_ptr<PagedPeek> Paging::peek(Queue& queue, storage::Seq from, std::size_t bytes_max) {
-    queue.reading = true;
     auto peek = std::make_shared<PagedPeek>();
     peeks_[queue.uid] = peek;
     peek->from = from;
-    // A stream leaves its messages to the journal as soon as they are durable.
-    if (queue.stream) core_.output.store.emplace_back(FollowJournalRequest{});
     const storage::Seq to = queue.stream ? queue.record.next_seq() : queue.order.cold().to;
-    core_.output.store.push_back(
-        ReadRequest{queue.uid, from, std::max(from, to), bytes_max, queue.stream != nullptr});
+    read(queue, {queue.uid, from, std::max(from, to), bytes_max, queue.stream != nullptr});
     return peek;
 }
 
-/// A start reads from every queue, so the queues share one budget.
-std::size_t Paging::peek_bytes() const {
-    return std::clamp<std::uint64_t>(share_of_queue(core_.topology, kAllPeeksBytes), 1, kPeekBytes);
-}
-
 Queue* Paging::on_read(LoadedBatch batch) {
+    core_.stats.disk_reads += batch.messages.size();
+    const ReadKind kind = batch.purpose.kind;
+    if (kind == ReadKind::page) return on_arrived(pages_.on_read(std::move(batch)));
     const auto peek = peeks_.extract(batch.queue);
     Queue* const queue = core_.topology.find_queue(batch.queue);
     if (!queue) return nullptr;
     queue->reading = false;
-    core_.stats.disk_reads += batch.messages.size();
     // This batch was requested before the node lost the stream and became its leader again.
     if (queue->stream && (!peek || peek.mapped()->from != batch.from)) return queue;
-    std::vector<storage::Seq> unreadable = check_batch(*queue, batch);
     if (peek) {
         PagedPeek& seen = *peek.mapped();
-        seen.unreadable = std::move(unreadable);
+        seen.unreadable = check_batch(*queue, batch);
         seen.damage = batch.damage;
         seen.entries = entries_of(*queue, batch);
         seen.covered = batch.covered;
         seen.is_done = true;
         return queue;
     }
-    if (!unreadable.empty()) {
-        batch.covered = unreadable.front();
-        std::erase_if(batch.messages, [&](const auto& one) { return one.seq >= batch.covered; });
-    }
-    std::vector<QueuedMessage> entries = entries_of(*queue, batch);
-    const ColdRange& cold = queue->order.cold();
-    if (cold.active() && batch.from > cold.from)
-        take_dead_letters(*queue, batch, entries);
+    if (kind == ReadKind::range || !batch.damage.empty())
+        page_in(*queue, batch);
+    else if (kind == ReadKind::level)
+        lift_level(*queue, batch);
     else
-        page_in(*queue, batch, std::move(entries));
+        take_reserved(*queue, batch);
+    const ColdRange& cold = queue->order.cold();
     for (const auto& held : {&queue->claimed, &queue->held}) {
         if (*held) (*held)->pass(cold.active() ? cold.from : queue->order.next_seq());
     }
@@ -147,39 +192,75 @@ Queue* Paging::on_read(LoadedBatch batch) {
     return queue;
 }
 
-void Paging::page_in(Queue& queue, const LoadedBatch& batch, std::vector<QueuedMessage> entries) {
+void Paging::page_in(Queue& queue, LoadedBatch& batch) {
+    // The next message of a queue with priorities may be in the damaged part, wherever that is.
+    if (batch.purpose.kind == ReadKind::level) batch.from = queue.order.cold().from;
+    if (const std::vector<storage::Seq> lost = check_batch(queue, batch); !lost.empty()) {
+        batch.covered = lost.front();
+        std::erase_if(batch.messages, [&](const auto& one) { return one.seq >= batch.covered; });
+    }
+    if (!batch.damage.empty() || batch.from > queue.order.cold().from) return;
+    std::vector<QueuedMessage> entries = entries_of(queue, batch);
     if (!queue.order.counted()) settle_missing(queue, batch);
-    for (const auto& held : {&queue.held, &queue.claimed})
-        if (*held) keep_held(queue, **held, entries);
+    keep_held(queue, entries);
     queue.persistents.add(queue.order.page_in(std::move(entries), batch.covered));
 }
 
-void Paging::take_dead_letters(
-    Queue& queue, const LoadedBatch& batch, const std::vector<QueuedMessage>& entries) {
-    for (const QueuedMessage& entry : entries) {
-        const MessageLease* const mark = awaited_mark(queue, entry.seq);
+void Paging::lift_level(Queue& queue, LoadedBatch& batch) {
+    QueueOrder& order = queue.order;
+    if (!order.reads_levels()) return;
+    std::vector<QueuedMessage> entries = entries_of(queue, batch);
+    std::erase_if(entries, [&](const QueuedMessage& one) { return !queue.is_cold(one.seq); });
+    // The store also returns messages whose priority it does not know. As far as the batch has
+    // every cold message, it shows where the other levels begin.
+    std::vector<storage::Seq> ends(
+        order.head().levels(), first_unseen(queue, batch.from, batch.covered, entries));
+    std::erase_if(entries, [&](const QueuedMessage& one) {
+        const std::size_t level = order.head().level_of(*one.message);
+        ends[level] = std::min(ends[level], one.seq);
+        return level != batch.purpose.number;
+    });
+    ends.at(batch.purpose.number) = batch.covered;
+    for (std::size_t level = 0; level < ends.size(); ++level)
+        order.levels().pass(level, batch.from, ends[level]);
+    std::erase_if(entries, [&](const QueuedMessage& one) { return take_if_awaited(queue, one); });
+    queue.persistents.add(order.lift(std::move(entries)));
+    const storage::Seq passed = order.levels().all_read_to();
+    queue.persistents.add(order.page_in({}, first_unseen(queue, order.cold().from, passed, {})));
+}
+
+bool Paging::take_if_awaited(Queue& queue, const QueuedMessage& entry) {
+    for (ReservedMessages* const held : {queue.held.get(), queue.claimed.get()}) {
+        if (!held || !held->awaits(entry.seq)) continue;
         Recount recount;
-        std::optional<QueuedMessage> taken =
-            mark ? queue.order.take_ahead(entry, recount) : std::nullopt;
-        if (!taken) continue;
+        std::optional<QueuedMessage> taken = queue.order.take_ahead(entry, recount);
         queue.persistents.add(recount);
-        resume_dead_letter(core_, queue, std::move(*taken), *mark);
+        if (taken) hold_awaited(core_, queue, *held, std::move(*taken));
+        return taken.has_value();
     }
-    // The store lacks the requested message if that is still awaited.
-    if (batch.damage.empty() && batch.covered > batch.from && awaited_mark(queue, batch.from))
-        queue.held->forget(batch.from);
+    return false;
+}
+
+void Paging::take_reserved(Queue& queue, LoadedBatch& batch) {
+    for (const QueuedMessage& entry : entries_of(queue, batch)) take_if_awaited(queue, entry);
+    // The store lacks the first requested message if that is still awaited.
+    for (ReservedMessages* const held : {queue.held.get(), queue.claimed.get()})
+        if (held) held->forget(batch.from);
 }
 
 void Paging::read_reserved(Queue& queue) {
-    if (queue.claimed && queue.claimed->awaits() && core_.now.monotonic < queue.claims_until)
-        return request_page_in(queue, true);
-    if (!queue.held || !queue.held->awaits()) return;
-    const storage::Seq seq = queue.held->first_awaited();
-    if (queue.is_damaged() || !awaited_mark(queue, seq)) return request_page_in(queue, true);
-    // A dead letter can be far behind the head, so the backlog in front of it stays in the store.
-    queue.reading = true;
-    const storage::Seq to = std::max(seq + 1, queue.order.cold().to);
-    core_.output.store.push_back(ReadRequest{queue.uid, seq, to, kReadBytes});
+    const bool are_claims_due =
+        queue.claimed && queue.claimed->awaits() && core_.now.monotonic < queue.claims_until;
+    const ReservedMessages* const held = are_claims_due ? queue.claimed.get() : queue.held.get();
+    if (!held || !held->awaits()) return;
+    const storage::Seq seq = held->first_awaited();
+    // Dead letters and messages with priorities can be anywhere, so the others stay in the store.
+    const bool is_anywhere = awaited_mark(queue, seq) || queue.order.reads_levels();
+    if (queue.is_damaged() || !is_anywhere) return request_page_in(queue, true);
+    ReadRequest request{queue.uid, seq, std::max(seq + 1, queue.order.cold().to), kReadBytes};
+    request.purpose.kind = ReadKind::reserved;
+    request.only = held->first_awaited(kReservedAtOnce);
+    read(queue, std::move(request));
 }
 
 std::vector<storage::Seq> Paging::check_batch(Queue& queue, const LoadedBatch& batch) {
@@ -188,7 +269,7 @@ std::vector<storage::Seq> Paging::check_batch(Queue& queue, const LoadedBatch& b
     if (from >= cold.to) return {};
     if (!batch.damage.empty()) {
         storage::Seq first = from;
-        while (first < cold.to && queue.is_settled(first)) ++first;
+        while (first < cold.to && !queue.is_cold(first)) ++first;
         if (first < cold.to) note_damage(core_, queue.entry, batch, first);
         // The settled messages in front of it need no read.
         if (from == cold.from) queue.persistents.add(queue.order.page_in({}, first));
@@ -200,35 +281,23 @@ std::vector<storage::Seq> Paging::check_batch(Queue& queue, const LoadedBatch& b
     return unreadable;
 }
 
-void Paging::keep_held(Queue& queue, ReservedMessages& held, std::vector<QueuedMessage>& entries) {
-    std::vector<QueuedMessage> others;
-    others.reserve(entries.size());
-    const ColdRange cold = queue.order.cold();
-    for (QueuedMessage& entry : entries) {
-        if (entry.seq < cold.from || entry.seq >= cold.to || !held.awaits(entry.seq)) {
-            others.push_back(std::move(entry));
-            continue;
-        }
-        queue.persistents.add(queue.order.deliver_cold(entry));
-        if (const MessageLease* const mark = awaited_mark(queue, entry.seq)) {
-            resume_dead_letter(core_, queue, std::move(entry), *mark);
-            continue;
-        }
-        queue.count_unacked(*entry.message);
-        const MessageLease* const lease =
-            &held == queue.held.get() ? queue.record.leases().find(entry.seq) : nullptr;
-        // A lease without a secret is that of a delayed retry.
-        if (lease && lease->secret == 0) held.count_retry(entry, core_.retry_bytes);
-        held.add(std::move(entry));
+void Paging::keep_held(Queue& queue, std::vector<QueuedMessage>& entries) {
+    for (ReservedMessages* const held : {queue.held.get(), queue.claimed.get()}) {
+        if (!held) continue;
+        std::erase_if(entries, [&](const QueuedMessage& entry) {
+            if (!held->awaits(entry.seq) || !queue.is_cold(entry.seq)) return false;
+            queue.persistents.add(queue.order.deliver_cold(entry));
+            hold_awaited(core_, queue, *held, entry);
+            return true;
+        });
     }
-    entries = std::move(others);
 }
 
 std::vector<QueuedMessage> Paging::entries_of(const Queue& queue, LoadedBatch& batch) {
     std::vector<QueuedMessage> entries;
     entries.reserve(batch.messages.size());
     for (LoadedBatch::Stored& stored : batch.messages) {
-        if (queue.is_settled(stored.seq) || queue.order.is_taken_ahead(stored.seq)) continue;
+        if (queue.is_settled(stored.seq) || queue.order.has_left_cold(stored.seq)) continue;
         if (stored.message.has_error()) continue;
         QueuedMessage entry;
         entry.seq = stored.seq;
@@ -261,16 +330,16 @@ void Paging::settle_missing(Queue& queue, const LoadedBatch& batch) {
 
 void Paging::page_out() {
     const std::uint64_t limit = core_.options.resident_bytes_max;
-    constexpr Milliseconds pause{20};
-    next_page_out_ = core_.now.monotonic + pause;
+    const std::uint64_t enough = limit - limit / 8;
     const std::uint64_t head_bytes =
         std::clamp(share_of_queue(core_.topology, limit), kHeadBytesMin, kHeadBytesMax);
-    for_each_large_queue(limit, 2 * head_bytes, [&](Queue& queue) {
+    for_each_large_queue(enough, 2 * head_bytes, [&](Queue& queue) {
         if (queue.persistent)
-            queue.order.page_out(queue.stored.end, kept_bytes(queue, head_bytes, core_.alarm));
+            queue.order.page_out(queue.stored_end(), kept_bytes(queue, head_bytes, core_.alarm));
     });
     const storage::PageId last = last_page_id_;
-    write_pages(limit, head_bytes);
+    next_page_out_ =
+        core_.now.monotonic + (write_pages(enough, head_bytes) ? kPagingPause : Milliseconds(0));
     // If pages were written, a timer must cause the next round, because no other input may come.
     more_ = last_page_id_ != last;
 }
@@ -287,88 +356,87 @@ void Paging::for_each_large_queue(std::uint64_t limit, std::uint64_t large, Visi
     }
 }
 
-void Paging::put_page(storage::PageId id, storage::Draft page) {
-    unwritten_bytes_ += page.size();
-    core_.output.store.push_back(WritePageRequest{id, std::move(page)});
-}
-
-void Paging::write_pages(std::uint64_t limit, std::uint64_t head_bytes) {
-    const std::uint64_t enough = limit - limit / 8;
-    std::uint64_t written = 0;
-    // Returns false if there was nothing to write, or if enough has been written.
-    const auto write_page = [&](auto&& take) {
-        if (written >= kPagedAtOnce || unwritten_bytes_ >= kUnwrittenPagesMax ||
-            core_.topology.resident_bytes() <= enough)
-            return false;
-        const storage::PageId id(last_page_id_.value() + 1);
-        std::vector<QueuedMessage> entries = take(id);
-        if (entries.empty()) return false;
-        last_page_id_ = id;
-        written += entries.size() * kPagedMessageCost;
-        storage::Draft page = page_of(std::move(entries));
-        written += page.size();
-        put_page(id, std::move(page));
-        return true;
+bool Paging::write_pages(std::uint64_t enough, std::uint64_t head_bytes) {
+    const std::uint64_t unwritten = unwritten_bytes();
+    std::uint64_t messages = 0;
+    const auto has_turn = [&] {
+        return messages * kPagedMessageCost + unwritten_bytes() - unwritten < kPagedAtOnce;
+    };
+    // Writes the pages that take(id) returns, until it returns none or enough have been written.
+    const auto write = [&](const Queue& queue, auto&& take) {
+        while (has_turn() && pages_.scratch().writing_bytes() < kUnwrittenPagesMax &&
+               core_.topology.resident_bytes() > enough) {
+            const storage::PageId id(last_page_id_.value() + 1);
+            std::vector<QueuedMessage> entries = take(id);
+            if (entries.empty()) return;
+            last_page_id_ = id;
+            messages += entries.size();
+            pages_.put(queue, id, std::move(entries));
+        }
     };
     for (const auto& [name, vhost] : core_.topology.vhosts()) {
         for (const auto& [exchange_name, exchange] : vhost->exchanges()) {
-            for (const auto& queue : exchange->delay_queues) {
-                while (queue->here && write_page([&](storage::PageId id) {
-                           return queue->here->delayed->page_out(
-                               id, kDelayedPageMin, 2 * kHeadBytesMax);
-                       })) {
-                }
+            for (const auto& entry : exchange->delay_queues) {
+                Queue* const queue = entry->here.get();
+                if (!queue) continue;
+                write(*queue, [&](storage::PageId id) {
+                    return queue->delayed->page_out(
+                        id, kDelayedPageMin, 2 * kHeadBytesMax, queue->stored_end());
+                });
             }
         }
     }
     core_.topology.for_each_queue([&](Queue& queue) {
-        while (queue.pending_dead_letters && write_page([&](storage::PageId id) {
-                   return queue.pending_dead_letters->page_out(id, kPageBytesMin, 2 * head_bytes);
-               })) {
-        }
+        if (!queue.pending_dead_letters) return;
+        write(queue, [&](storage::PageId id) {
+            return queue.pending_dead_letters->page_out(
+                id, kPageBytesMin, 2 * head_bytes, queue.stored_end());
+        });
     });
     const std::uint64_t page_bytes = std::max(2 * head_bytes, kPageBytesMin);
     const std::uint64_t large = head_bytes + page_bytes;
     // After a crash, a whole backlog looks requeued. A missed late ack only repeats a message.
     const std::uint64_t held_max = core_.options.unacked_bytes_max;
     const bool is_short =
-        core_.alarm.memory || (held_max > 0 && core_.topology.resident_bytes() > limit + held_max);
+        core_.alarm.memory || (held_max > 0 && core_.topology.resident_bytes() >
+                                                   core_.options.resident_bytes_max + held_max);
     for_each_large_queue(enough, large, [&](Queue& queue) {
         const bool takes_front = core_.alarm.memory && !queue.loading && !queue.has_damaged_page &&
                                  queue.consumers.empty() && queue.waiting_gets.empty();
-        while (queue.order.resident_bytes() > large && write_page([&](storage::PageId id) {
-                   return queue.order.page_out_to(
-                       id,
-                       kept_bytes(queue, head_bytes, core_.alarm),
-                       page_bytes,
-                       queue.persistent && !is_short,
-                       takes_front);
-               })) {
-        }
+        write(queue, [&](storage::PageId id) {
+            if (queue.order.resident_bytes() <= large) return std::vector<QueuedMessage>();
+            return queue.order.page_out_to(
+                {id, kept_bytes(queue, head_bytes, core_.alarm), page_bytes, queue.stored_end()},
+                queue.persistent && !is_short,
+                takes_front);
+        });
     });
-}
-
-void Paging::on_pages_settled(std::uint64_t bytes) {
-    unwritten_bytes_ -= std::min(unwritten_bytes_, bytes);
+    return has_turn();
 }
 
 void Paging::read_ahead(Queue& queue) {
-    if (queue.order.runs_low()) return request_page_in(queue);
+    if (queue.order.runs_low())
+        request_page_in(queue);
+    else if (const auto level = queue.order.reads_levels() ? queue.order.low_level() : std::nullopt)
+        read_level(queue, *level);
     load_page(queue, queue.order.wanted_page());
+}
+
+void Paging::read_fronts(Queue& queue) {
+    if (const auto level =
+            queue.order.reads_levels() ? queue.order.levels().hidden() : std::nullopt)
+        read_level(queue, *level);
+    load_page(queue, queue.order.head().hidden_page());
 }
 
 void Paging::load_page(Queue& queue, std::optional<storage::PageId> page) {
     if (queue.loading || !page || queue.has_damaged_page) return;
     queue.loading = page;
-    loading_[*page] = queue.uid;
-    core_.output.store.push_back(TakePageRequest{*page});
+    pages_.load(*page);
 }
 
 void Paging::load_waiting(Queue& queue) {
-    while (const auto page = queue.pending_dead_letters->take_wanted_page()) {
-        loading_[*page] = queue.uid;
-        core_.output.store.emplace_back(TakePageRequest{*page});
-    }
+    while (const auto page = queue.pending_dead_letters->take_wanted_page()) pages_.load(*page);
 }
 
 void Paging::load_only(Queue& queue, storage::PageId page, std::vector<storage::Seq> positions) {
@@ -376,57 +444,53 @@ void Paging::load_only(Queue& queue, storage::PageId page, std::vector<storage::
     chosen_[page] = std::move(positions);
 }
 
-Queue* Paging::on_page(LoadedPage page) {
-    const auto loading = loading_.extract(page.id);
-    const auto chosen = chosen_.extract(page.id);
-    const auto peek = page_peeks_.extract(page.id);
-    Queue* const queue = loading ? core_.topology.find_queue(loading.mapped()) : nullptr;
+std::vector<Queue*> Paging::on_page(const LoadedPage& block) {
+    std::vector<Queue*> queues;
+    for (Pages::Arrived& page : pages_.on_block(block))
+        queues.push_back(on_arrived(std::move(page)));
+    return queues;
+}
+
+Queue* Paging::on_arrived(std::optional<Pages::Arrived> page) {
+    if (!page) return nullptr;
+    auto& [uid, id, entries] = *page;
+    const auto chosen = chosen_.extract(id);
+    const auto peek = page_peeks_.extract(id);
+    Queue* const queue = core_.topology.find_queue(uid);
     if (!queue) return nullptr;
     PendingDeadLetters* const pending = queue->pending_dead_letters.get();
-    const bool is_of_waiting = pending && pending->is_loading(page.id);
+    const bool is_of_waiting = pending && pending->is_loading(id);
     if (!is_of_waiting) queue->loading.reset();
-    if (page.entries.empty()) {
+    if (entries.empty()) {
         note_damaged_page(core_, *queue);
     } else if (is_of_waiting) {
-        pending->page_in(page.id, std::move(page.entries));
+        pending->page_in(id, std::move(entries));
     } else if (peek) {
-        peek.mapped()->entries = page.entries;
-        put_page(page.id, page_of(std::move(page.entries)));
+        peek.mapped()->entries = entries;
+        pages_.put(*queue, id, std::move(entries));
     } else if (chosen) {
         std::vector<QueuedMessage> rest =
-            queue->order.page_in_only(page.id, std::move(page.entries), chosen.mapped());
-        if (!rest.empty()) put_page(page.id, page_of(std::move(rest)));
+            queue->order.page_in_only(id, std::move(entries), chosen.mapped());
+        if (!rest.empty()) pages_.put(*queue, id, std::move(rest));
     } else if (queue->delayed)
-        queue->delayed->page_in(page.id, std::move(page.entries));
+        queue->delayed->page_in(id, std::move(entries));
     else
-        queue->order.page_in(page.id, std::move(page.entries));
+        queue->order.page_in(id, std::move(entries));
     return queue;
 }
 
-void Paging::drop_page(storage::PageId id) {
-    // A page that is being loaded is discarded when it arrives.
-    if (loading_.erase(id) == 0) core_.output.store.emplace_back(DropPageRequest{id});
-}
-
 void Paging::drop_pages(const Queue& queue) {
-    queue.order.for_each_page([this](const QueuePage& page) { drop_page(page.id); });
-    if (queue.delayed) queue.delayed->for_each_page([this](storage::PageId id) { drop_page(id); });
+    queue.order.for_each_page([this](const QueuePage& page) { pages_.drop(page.id); });
+    if (queue.delayed)
+        queue.delayed->for_each_page([this](storage::PageId id) { pages_.drop(id); });
+    if (!queue.loading) return;
+    chosen_.erase(*queue.loading);
+    page_peeks_.erase(*queue.loading);
 }
 
 void Paging::drop_waiting_pages(const Queue& queue) {
     if (!queue.pending_dead_letters) return;
-    queue.pending_dead_letters->for_each_page([this](storage::PageId id) { drop_page(id); });
-}
-
-void Paging::on_retired(storage::Lsn last) {
-    next_page_out_ = Milliseconds{0};
-    core_.topology.for_each_queue([&](Queue& queue) {
-        queue.stored.on_retired(last);
-        if (!queue.persistent || queue.loading) return;
-        for (const storage::PageId page : queue.order.release_pages(queue.stored.end))
-            core_.output.store.emplace_back(DropPageRequest{page});
-    });
-    reclaim_when_empty();
+    queue.pending_dead_letters->for_each_page([this](storage::PageId id) { pages_.drop(id); });
 }
 
 void Paging::reclaim_when_empty() {

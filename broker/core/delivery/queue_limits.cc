@@ -347,7 +347,7 @@ bool QueueLimits::end_turn(Queue& queue) {
     if (!queue.order.has_first())
         paging_.read_ahead(queue);
     else  // The first message of a lower priority may expire before a consumer needs it.
-        paging_.load_page(queue, queue.order.head().hidden_page());
+        paging_.read_fronts(queue);
     return true;
 }
 

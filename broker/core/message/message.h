@@ -78,6 +78,7 @@ public:
 
     /// True for the first one.
     bool enter_queue() const { return in_queues_++ == 0; }
+    bool is_in_queue() const { return in_queues_ > 0; }
     /// True for the last one.
     bool leave_queue() const { return --in_queues_ == 0; }
 

@@ -5,6 +5,7 @@
 #include "broker/core/message/message.h"
 #include "storage/record.h"
 
+#include <algorithm>
 #include <span>
 
 namespace lvt::broker {
@@ -12,6 +13,12 @@ namespace lvt::broker {
 /// Returns the stored size: kMessagePrefixBytes and the message's own bytes.
 std::size_t content_bytes(const Message& message);
 bool is_in_pieces(const Message& message);
+/// Returns MessageHeader::priority for a message of this priority. The highest ones share a value,
+/// because a read must merge all values that a queue has. It is stored, so this is frozen.
+constexpr std::uint8_t stored_priority(std::uint8_t priority) {
+    constexpr std::uint8_t kSharedFrom = 15;
+    return static_cast<std::uint8_t>(std::min(priority, kSharedFrom) + 1);
+}
 
 void write_piece(
     storage::RecordWriter& record, const Message& message, std::span<const storage::Target> targets,

@@ -1,16 +1,13 @@
 // DelayedMessages holds the messages of an x-delayed-message exchange until they are due. It does
 // no I/O and reads no clock.
 //
-//   soon: in memory, sorted by due time | later: in time slots, wider the later they are
-//
-// The messages of a slot may be moved to pages (storage::Scratch). When a slot's time comes near,
-// its messages move to narrower slots, and finally to those that are due soon. Times are in
-// milliseconds since 1970.
+// The messages in memory are sorted by their due time, and the latest can be paged out. Pages may
+// overlap in time, so they are merged: a page returns when it has the message that is due next.
+// Times are in milliseconds since 1970.
 #pragma once
 
 #include "broker/core/queue/consumer.h"
 
-#include <algorithm>
 #include <map>
 #include <optional>
 #include <utility>
@@ -40,44 +37,35 @@ public:
     /// Messages are due, but too many bytes are in transit. No more are read until they have left.
     bool stalled = false;
 
-    void add(QueuedMessage entry, std::uint64_t now);
-    /// Moves one message out of a near slot. Returns false if there is none, or if it is in a page.
-    bool move_one(std::uint64_t now);
-    /// Returns the first message if it is due. Call it after move_one() has returned false.
+    void add(QueuedMessage entry);
+    /// Returns the first message if it is due and in memory.
     std::optional<QueuedMessage> take_due(std::uint64_t now);
-    /// Returns when there is work again, after move_one() and take_due() have found none. Returns
-    /// nothing if the next step needs a page, or if no message waits.
+    /// Returns when there is work again, after take_due() has found none. Returns nothing if the
+    /// next step needs a page, or if no message waits.
     std::optional<std::uint64_t> next_check(std::uint64_t now) const;
 
     /// Takes out the messages that are due last for the page `id`, about `page_bytes` by
-    /// Message::charge(). Returns none if no slot has `least_bytes` in memory.
+    /// Message::charge(). Returns none if it cannot spare `least_bytes`. See awaits_commit().
     std::vector<QueuedMessage> page_out(
-        storage::PageId id, std::uint64_t least_bytes, std::uint64_t page_bytes);
-    /// Returns the page that is needed next.
+        storage::PageId id, std::uint64_t least_bytes, std::uint64_t page_bytes,
+        storage::Seq stored_end);
+    /// Returns the page that has the first message, if that is due soon.
     std::optional<storage::PageId> wanted_page(std::uint64_t now) const;
     void page_in(storage::PageId id, std::vector<QueuedMessage> entries);
     void repack(Repacker& repacker);
     /// Calls visit(storage::PageId).
     template <class Visit>
     void for_each_page(Visit&& visit) const {
-        for (const auto& [span, slot] : later_) {
-            for (const storage::PageId id : slot.pages) visit(id);
-        }
+        for (const auto& [first, id] : pages_) visit(id);
     }
 
 private:
-    struct Slot {
-        std::vector<QueuedMessage> entries;
-        std::uint64_t bytes = 0;
-        std::vector<storage::PageId> pages;
-    };
-    /// A span is the first millisecond of a slot and its width.
-    using Span = std::pair<std::uint64_t, std::uint64_t>;
+    /// It consists of a message's due time and its seq.
+    using Key = std::pair<std::uint64_t, storage::Seq>;
 
     void keep_order(const QueuedMessage& entry);
-    void put(QueuedMessage entry, std::uint64_t now);
-    /// Returns the first slot if it is near, or null.
-    const Slot* near_slot(std::uint64_t now) const;
+    void put(QueuedMessage entry);
+    bool begins_with_page() const;
     void charge(const QueuedMessage& entry);
     void discharge(const QueuedMessage& entry);
 
@@ -90,8 +78,12 @@ private:
     /// From each of these seqs on, no message is due before that time.
     std::map<storage::Seq, std::uint64_t> not_before_;
     std::uint64_t count_ = 0;
-    std::map<std::pair<std::uint64_t, storage::Seq>, QueuedMessage> soon_;
-    std::map<Span, Slot> later_;
+    /// This is the time of the latest take_due().
+    std::uint64_t now_ = 0;
+    std::map<Key, QueuedMessage> resident_;
+    std::uint64_t resident_bytes_ = 0;
+    /// Each page has the key of its first message.
+    std::map<Key, storage::PageId> pages_;
 };
 
 }  // namespace lvt::broker

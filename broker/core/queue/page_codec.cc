@@ -14,19 +14,14 @@ namespace {
 
 /// What a page has of an entry in front of its message's octets.
 struct PagedHead {
-    storage::Seq seq = 0;
     std::uint64_t published_at_ms = 0;
     /// And one; 0 = none.
     std::uint64_t expiration_ms = 0;
     std::uint64_t body_bytes = 0;
     std::uint32_t properties_bytes = 0;
-    std::uint32_t delivery_count = 0;
-    std::uint16_t return_count = 0;
-    std::uint8_t spared_count = 0;
     std::uint8_t exchange_bytes = 0;
     std::uint8_t routing_key_bytes = 0;
     std::uint8_t priority = 0;
-    bool delivered : 1 = false;
     bool persistent : 1 = false;
     bool hides_bcc : 1 = false;
     Provenance provenance : 2 = Provenance::published;
@@ -37,22 +32,16 @@ static_assert(std::is_trivially_copyable_v<PagedHead>);
 constexpr std::size_t kMadeAtOnceMax = 1024 * 1024;
 
 /// The core alone may read the time from the message.
-void append_entry(Bytes& page, const QueuedMessage& entry, std::uint64_t published_at_ms) {
-    const Message& message = *entry.message;
+void append_entry(Bytes& page, const Message& message, std::uint64_t published_at_ms) {
     const std::optional<std::uint64_t> expiration_ms = message.expiration_ms();
     const PagedHead head{
-        .seq = entry.seq,
         .published_at_ms = published_at_ms,
         .expiration_ms = expiration_ms ? *expiration_ms + 1 : 0,
         .body_bytes = message.body().size(),
         .properties_bytes = static_cast<std::uint32_t>(message.properties().size()),
-        .delivery_count = entry.delivery_count,
-        .return_count = entry.return_count,
-        .spared_count = entry.spared_count,
         .exchange_bytes = message.exchange().size_byte(),
         .routing_key_bytes = message.routing_key().size_byte(),
         .priority = message.priority(),
-        .delivered = entry.delivered,
         .persistent = message.persistent(),
         .hides_bcc = message.hides_bcc(),
         .provenance = message.provenance()};
@@ -60,7 +49,7 @@ void append_entry(Bytes& page, const QueuedMessage& entry, std::uint64_t publish
     page.append(message.head_and_body());
 }
 
-QueuedMessage read_entry(MessagePool& pool, ByteReader& in) {
+MessagePtr read_entry(MessagePool& pool, ByteReader& in) {
     PagedHead head;
     std::memcpy(&head, in.view(sizeof head).data(), sizeof head);
     MessageParts parts;
@@ -74,41 +63,32 @@ QueuedMessage read_entry(MessagePool& pool, ByteReader& in) {
     if (head.expiration_ms != 0) parts.expiration_ms = head.expiration_ms - 1;
     const ByteView body = in.view(head.body_bytes);
     ASSERT(in.ok());
-    QueuedMessage entry;
-    entry.seq = head.seq;
-    entry.message = MessageBuilder::build(pool, parts, body);
-    entry.delivery_count = head.delivery_count;
-    entry.return_count = head.return_count;
-    entry.spared_count = head.spared_count;
-    entry.delivered = head.delivered;
-    Message& message = *entry.message.mutable_get();
-    message.set_published_at_ms(head.published_at_ms);
-    if (head.hides_bcc) message.hide_bcc();
-    return entry;
+    MessagePtr message = MessageBuilder::build(pool, parts, body);
+    message.mutable_get()->set_published_at_ms(head.published_at_ms);
+    if (head.hides_bcc) message.mutable_get()->hide_bcc();
+    return message;
 }
 
 }  // namespace
 
-storage::Draft page_of(std::vector<QueuedMessage> entries) {
+storage::Draft page_of(std::vector<MessagePtr> messages) {
     std::size_t size = 0;
-    for (const QueuedMessage& entry : entries)
-        size += sizeof(PagedHead) + entry.message->head_and_body().size();
+    for (const MessagePtr& message : messages)
+        size += sizeof(PagedHead) + message->head_and_body().size();
     if (size <= kMadeAtOnceMax) {
         Bytes page;
         page.reserve(size);
-        for (const QueuedMessage& entry : entries)
-            append_entry(page, entry, entry.message->published_at_ms());
+        for (const MessagePtr& message : messages)
+            append_entry(page, *message, message->published_at_ms());
         return page;
     }
     std::vector<std::uint64_t> times;
-    for (const QueuedMessage& entry : entries) times.push_back(entry.message->published_at_ms());
-    // What a function keeps must be copyable.
-    const auto shared = std::make_shared<std::vector<QueuedMessage>>(std::move(entries));
-    return {size, [shared, times = std::move(times), size] {
+    for (const MessagePtr& message : messages) times.push_back(message->published_at_ms());
+    return {size, [messages = std::move(messages), times = std::move(times), size] {
                 Bytes page;
                 page.reserve(size);
-                for (std::size_t i = 0; i < shared->size(); ++i)
-                    append_entry(page, (*shared)[i], times[i]);
+                for (std::size_t i = 0; i < messages.size(); ++i)
+                    append_entry(page, *messages[i], times[i]);
                 return page;
             }};
 }
@@ -116,12 +96,13 @@ storage::Draft page_of(std::vector<QueuedMessage> entries) {
 LoadedPage load(MessagePool& pool, const storage::Page& page) {
     LoadedPage loaded{page.id, {}};
     ByteReader in(page.bytes);
-    while (!in.done()) loaded.entries.push_back(read_entry(pool, in));
+    while (!in.done()) loaded.messages.push_back(read_entry(pool, in));
     return loaded;
 }
 
 LoadedBatch load(MessagePool& pool, const storage::ColdBatch& batch) {
-    LoadedBatch loaded{batch.queue, {}, batch.covered, batch.from, batch.damage, batch.is_replay};
+    LoadedBatch loaded{
+        batch.queue, {}, batch.covered, batch.from, batch.damage, batch.is_replay, batch.purpose};
     loaded.messages.reserve(batch.messages.size());
     for (const storage::StoredMessage& stored : batch.messages) {
         const auto offset = batch.is_replay ? std::optional(stored.seq - 1) : std::nullopt;

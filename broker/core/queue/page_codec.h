@@ -14,7 +14,7 @@
 namespace lvt::broker {
 
 /// Where they are large, it holds the messages until it is written.
-storage::Draft page_of(std::vector<QueuedMessage> entries);
+storage::Draft page_of(std::vector<MessagePtr> messages);
 
 /// Holds paged-out messages that were read only for inspection. They stay paged out in their queue.
 struct PagedPeek {
@@ -33,7 +33,7 @@ struct PagedPeek {
 
 struct LoadedPage {
     storage::PageId id;
-    std::vector<QueuedMessage> entries;
+    std::vector<MessagePtr> messages;
 };
 LoadedPage load(MessagePool& pool, const storage::Page& page);
 
@@ -55,6 +55,7 @@ struct LoadedBatch {
     std::string damage = {};
     /// The messages have their offsets as headers, so only a stream's readers may use them.
     bool is_replay = false;
+    storage::ReadPurpose purpose = {};
 };
 LoadedBatch load(MessagePool& pool, const storage::ColdBatch& batch);
 

@@ -1,5 +1,7 @@
 #include "broker/core/queue/paged_ring.h"
 
+#include "broker/core/queue/page_index.h"
+
 #include <iterator>
 
 namespace lvt::broker {
@@ -10,20 +12,12 @@ namespace {
 
 bool by_seq(const QueuedMessage& a, const QueuedMessage& b) { return a.seq < b.seq; }
 
-void append_seq(std::vector<storage::SeqRun>& runs, storage::Seq seq) {
-    if (!runs.empty() && runs.back().end() == seq)
-        ++runs.back().count;
-    else
-        runs.push_back({seq, 1});
-}
-
 QueuePage describe(PageId id, const std::vector<QueuedMessage>& entries) {
     QueuePage page{id, entries.front().seq, entries.back().seq + 1, entries.size()};
     for (const QueuedMessage& entry : entries) {
         if (!entry.message->persistent()) continue;
         page.persistent_bytes += entry.message->charge();
         page.persistent_body_bytes += entry.message->body().size();
-        append_seq(page.persistent, entry.seq);
         if (entry.delivered) append_seq(page.delivered, entry.seq);
     }
     return page;
@@ -36,6 +30,13 @@ std::size_t position_in(const Ring<QueuedMessage>& ring, storage::Seq seq) {
 }
 
 }  // namespace
+
+void append_seq(std::vector<storage::SeqRun>& runs, storage::Seq seq) {
+    if (!runs.empty() && runs.back().end() == seq)
+        ++runs.back().count;
+    else
+        runs.push_back({seq, 1});
+}
 
 /// From the front: returned messages are nearly always in front of all that is there.
 void PagedRing::merge_into(Ring<QueuedMessage>& ring, std::vector<QueuedMessage> entries) {
@@ -67,7 +68,12 @@ void PagedRing::merge(std::vector<QueuedMessage> entries) {
     if (entries.empty()) return;
     if (!std::is_sorted(entries.begin(), entries.end(), by_seq))
         std::sort(entries.begin(), entries.end(), by_seq);
-    if (paged_ && entries.back().seq > paged_->pages.front().from) {
+    if (paged_) {
+        const storage::Seq pages_end = paged_->pages[paged_->pages.size() - 1].to;
+        const auto last = std::ranges::lower_bound(entries, pages_end, {}, &QueuedMessage::seq);
+        merge_into(
+            paged_->back, {std::make_move_iterator(last), std::make_move_iterator(entries.end())});
+        entries.erase(last, entries.end());
         const auto behind = std::find_if(entries.begin(), entries.end(), [&](const auto& entry) {
             return entry.seq > paged_->pages.front().from;
         });
@@ -114,8 +120,8 @@ void PagedRing::clear() {
     paged_.reset();
 }
 
-std::vector<QueuedMessage> PagedRing::page_out(
-    PageId id, std::uint64_t keep_bytes, std::uint64_t page_bytes, storage::Seq kept_below) {
+std::vector<QueuedMessage> PagedRing::page_out(const PageCut& cut, storage::Seq kept_below) {
+    const auto& [id, keep_bytes, page_bytes, stored_end] = cut;
     ASSERT(page_bytes > 0);
     const auto stays = [kept_below](const QueuedMessage& one) {
         return one.delivered && one.seq < kept_below;
@@ -131,7 +137,8 @@ std::vector<QueuedMessage> PagedRing::page_out(
     }
     std::size_t end = begin;
     for (std::uint64_t bytes = 0; bytes < page_bytes; ++end) {
-        if (end == from.size() || stays(from[end])) return {};
+        if (end == from.size() || stays(from[end]) || awaits_commit(from[end], stored_end))
+            return {};
         bytes += from[end].message->charge();
     }
     if (!paged_) {
@@ -149,15 +156,15 @@ std::vector<QueuedMessage> PagedRing::page_out(
     return out;
 }
 
-std::vector<QueuedMessage> PagedRing::page_out_front(
-    PageId id, std::uint64_t keep_bytes, std::uint64_t page_bytes) {
+std::vector<QueuedMessage> PagedRing::page_out_front(const PageCut& cut) {
+    const auto& [id, keep_bytes, page_bytes, stored_end] = cut;
     if (!paged_) return {};
     std::size_t kept = 0;
     for (std::uint64_t bytes = 0; kept < front_.size() && bytes < keep_bytes; ++kept)
         bytes += front_[kept].message->charge();
     std::size_t begin = front_.size();
     for (std::uint64_t bytes = 0; bytes < page_bytes; bytes += front_[--begin].message->charge())
-        if (begin == kept) return {};
+        if (begin == kept || awaits_commit(front_[begin - 1], stored_end)) return {};
     std::vector<QueuedMessage> out(front_.size() - begin);
     for (auto at = out.rbegin(); at != out.rend(); ++at) *at = front_.pop_back();
     paged_->pages.push_front(describe(id, out));

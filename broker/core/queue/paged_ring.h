@@ -1,4 +1,4 @@
-// PagedRing: messages in the order of their seqs, of which the middle may be out of memory, in pages (storage::Scratch).
+// PagedRing: messages in the order of their seqs, of which the middle may be out of memory, in pages.
 //
 //   front (in memory) | pages, ascending | back (in memory)
 //
@@ -23,13 +23,25 @@ struct QueuePage {
     storage::Seq from = 0;
     storage::Seq to = 0;
     std::uint64_t count = 0;
-    /// The persistent ones among its messages, ascending, and their octets by Message::charge(), and of their bodies alone.
-    std::vector<storage::SeqRun> persistent;
+    /// These measure its persistent messages by Message::charge(), and their bodies alone.
     std::uint64_t persistent_bytes = 0;
     std::uint64_t persistent_body_bytes = 0;
     /// These persistent messages were delivered before.
     std::vector<storage::SeqRun> delivered;
 };
+
+/// Says which messages may become a page. Sizes are by Message::charge().
+struct PageCut {
+    storage::PageId id;
+    /// This much stays in memory at the front.
+    std::uint64_t keep_bytes = 0;
+    std::uint64_t page_bytes = 0;
+    /// See awaits_commit().
+    storage::Seq stored_end = UINT64_MAX;
+};
+
+/// Appends a seq that is above all those in `runs`.
+void append_seq(std::vector<storage::SeqRun>& runs, storage::Seq seq);
 
 class PagedRing {
 public:
@@ -51,6 +63,11 @@ public:
     }
     /// The first one in memory whose seq is not below; null: there is none.
     const QueuedMessage* find_from(storage::Seq seq) const;
+    /// Returns true if more than `count` messages are below `seq`. A page counts as enough.
+    bool has_more_below(storage::Seq seq, std::size_t count) const {
+        return count < front_.size() ? front_[count].seq < seq
+                                     : paged_ && paged_->pages.front().from < seq;
+    }
     /// Takes out the one of that seq. Nothing: it is not here, or in a page.
     std::optional<QueuedMessage> take_at(storage::Seq seq);
     /// Calls visit(QueuedMessage&) for what is in memory on both sides of the pages.
@@ -87,21 +104,11 @@ public:
         for (std::size_t i = 0; i < paged_->pages.size(); ++i) visit(paged_->pages[i]);
     }
     bool begins_with(storage::PageId id) const { return paged_ && paged_->pages.front().id == id; }
-    /// Returns the first page, or null if there is none or a requeued message waits behind it.
-    const QueuePage* first_page() const {
-        return paged_ && paged_->held.empty() ? &paged_->pages.front() : nullptr;
-    }
-    /// Moves the pages and all that follows them to `other`, which must be empty.
-    void split_at_pages(PagedRing& other) { other.paged_ = std::move(paged_); }
-    /// Takes out what is to become the page `id`: `page_bytes` of messages, by Message::charge(), behind the first `keep_bytes` and what
-    /// is a page already. Nothing where there is not so much.
+    /// Takes out the messages of a page, behind those that are in pages already. Returns none if there are too few.
     /// Messages below `kept_below` that were delivered before stay in memory.
-    std::vector<QueuedMessage> page_out(
-        storage::PageId id, std::uint64_t keep_bytes, std::uint64_t page_bytes,
-        storage::Seq kept_below);
+    std::vector<QueuedMessage> page_out(const PageCut& cut, storage::Seq kept_below);
     /// Works like page_out(), but takes what is in front of the pages, which must not be loading.
-    std::vector<QueuedMessage> page_out_front(
-        storage::PageId id, std::uint64_t keep_bytes, std::uint64_t page_bytes);
+    std::vector<QueuedMessage> page_out_front(const PageCut& cut);
     /// The messages of the first page, in memory again.
     void page_in(std::vector<QueuedMessage> entries);
     /// Of the messages of any page these are in memory again, and the `rest` stays in it; if that is nothing, the page has gone. False: it is

@@ -1,6 +1,7 @@
 #include "broker/core/queue/pending_dead_letters.h"
 
 #include "broker/core/message/repacker.h"
+#include "broker/core/queue/page_index.h"
 
 #include <algorithm>
 
@@ -146,7 +147,8 @@ std::optional<QueuedMessage> PendingDeadLetters::take_any() {
 }
 
 std::vector<QueuedMessage> PendingDeadLetters::page_out(
-    storage::PageId id, std::uint64_t least_bytes, std::uint64_t page_bytes) {
+    storage::PageId id, std::uint64_t least_bytes, std::uint64_t page_bytes,
+    storage::Seq stored_end) {
     std::vector<QueuedMessage> out;
     for (auto& [key, line] : lines_) {
         // The first message is retried again and again, so it stays in memory.
@@ -155,9 +157,12 @@ std::vector<QueuedMessage> PendingDeadLetters::page_out(
             line.front.push_back(std::move(line.back.front()));
             line.back.pop_front();
         }
-        if (line.back_bytes < least_bytes) continue;
+        const auto has_next = [&back = line.back, stored_end] {
+            return !back.empty() && !awaits_commit(back.front(), stored_end);
+        };
+        if (line.back_bytes < least_bytes || !has_next()) continue;
         std::uint64_t bytes = 0;
-        for (; bytes < page_bytes && !line.back.empty(); line.back.pop_front()) {
+        for (; bytes < page_bytes && has_next(); line.back.pop_front()) {
             bytes += line.back.front().message->charge();
             discharge(line.back.front());
             out.push_back(std::move(line.back.front()));

@@ -4,7 +4,7 @@
 //
 // The messages that wait for the same target form a line, of which only the first is retried:
 //
-//   front (in memory) | pages of the scratch file | back (in memory)
+//   front (in memory) | pages | back (in memory)
 //
 // Messages without a target have nothing in common, so each retry passes through their whole line.
 #pragma once
@@ -87,7 +87,8 @@ public:
     /// Takes out the last messages of a line for the page `id`. Returns none if no line has
     /// `least_bytes` to spare. The page has about `page_bytes`, by Message::charge().
     std::vector<QueuedMessage> page_out(
-        storage::PageId id, std::uint64_t least_bytes, std::uint64_t page_bytes);
+        storage::PageId id, std::uint64_t least_bytes, std::uint64_t page_bytes,
+        storage::Seq stored_end);
     /// Returns a page that is needed next, but each page only once.
     std::optional<storage::PageId> take_wanted_page();
     bool is_loading(storage::PageId id) const;

@@ -9,6 +9,12 @@ std::size_t PriorityRings::level_of(const Message& message) const {
     return std::min<std::size_t>(message.priority(), higher_.size());
 }
 
+std::pair<std::uint8_t, std::uint8_t> PriorityRings::priorities_of(std::size_t level) const {
+    const std::size_t step = quorum_ ? kHigh : 1;
+    const std::size_t highest = level == higher_.size() ? UINT8_MAX : (level + 1) * step - 1;
+    return {static_cast<std::uint8_t>(level * step), static_cast<std::uint8_t>(highest)};
+}
+
 void PriorityRings::put_by_priority(QueuedMessage&& entry) {
     if (quorum_) add_high_ring();
     const std::size_t priority = level_of(*entry.message);

@@ -5,6 +5,7 @@
 #include "broker/core/queue/paged_ring.h"
 
 #include <optional>
+#include <utility>
 #include <vector>
 
 namespace lvt::broker {
@@ -26,6 +27,15 @@ public:
     /// Returns the ring of priority 0, which is the only one in a queue without priorities.
     PagedRing& lowest() { return lowest_; }
     const PagedRing& lowest() const { return lowest_; }
+    /// The rings are numbered by their levels, from 0 for the lowest.
+    std::size_t levels() const { return higher_.size() + 1; }
+    const PagedRing& ring(std::size_t level) const {
+        return level == 0 ? lowest_ : higher_[level - 1];
+    }
+    std::size_t level_of(const Message& message) const;
+    /// Returns the lowest and the highest priority of the messages of a level.
+    std::pair<std::uint8_t, std::uint8_t> priorities_of(std::size_t level) const;
+    bool takes_turns() const { return quorum_; }
     std::uint64_t size() const { return lowest_.size() + higher_count_; }
 
     [[gnu::always_inline]] void put(QueuedMessage&& entry) {
@@ -85,8 +95,6 @@ private:
     /// A quorum queue delivers a normal message after this many of high priority.
     static constexpr std::uint64_t kHighRunMax = 2;
 
-    /// Returns 0 for the lowest ring, and n for higher_[n - 1].
-    std::size_t level_of(const Message& message) const;
     void put_by_priority(QueuedMessage&& entry);
     const PagedRing* highest() const;
 

@@ -10,7 +10,6 @@ using storage::Seq;
 
 namespace {
 
-constexpr std::size_t kCommitsMax = 64;
 constexpr std::uint64_t kReclaimedShare = 8;
 constexpr std::uint64_t kReclaimedBytesMin = 1 << 20;
 
@@ -60,29 +59,6 @@ std::optional<Seq> QueueEntry::take_reclaimable() {
     return kept->settled().floor();
 }
 
-void StoredMessages::on_committed(Lsn lsn, Seq commit_end) {
-    if (!commits.empty() && commits.back().first == lsn) {
-        commits.back().second = std::max(commits.back().second, commit_end);
-        return;
-    }
-    if (commits.size() >= kCommitsMax) {
-        // Fewer entries are less precise, but still correct. They must cover the whole journal
-        // evenly, because only old ones are ever retired.
-        const Seq step = (commits.back().second - commits.front().second) / (kCommitsMax / 2) + 1;
-        std::size_t kept = 0;
-        for (const auto& commit : commits)
-            if (commit.second >= commits[kept].second + step) commits[++kept] = commit;
-        commits.resize(kept + 1);
-    }
-    commits.emplace_back(lsn, commit_end);
-}
-
-void StoredMessages::on_retired(Lsn last) {
-    auto at = commits.begin();
-    while (at != commits.end() && at->first <= last) end = (at++)->second;
-    commits.erase(commits.begin(), at);
-}
-
 Queue::Queue(QueueEntry& of, std::uint64_t& gauge, QueueTotals& totals)
     : entry(of),
       uid(of.uid),
@@ -98,13 +74,17 @@ Queue::Queue(QueueEntry& of, std::uint64_t& gauge, QueueTotals& totals)
 Queue::~Queue() = default;
 
 void Queue::apply(Lsn lsn, const QueueLogEntry& committed) {
+    const Seq recorded_end = record.next_seq();
     record.apply(lsn, committed);
     if (duplicates) duplicates->on_recorded(committed);
-    if (const auto* const messages = std::get_if<MessagesEntry>(&committed))
-        stored.on_committed(lsn, messages->run.end());
-    else if (const auto* const settled = std::get_if<storage::SettledEntry>(&committed)) {
+    if (const auto* const messages = std::get_if<MessagesEntry>(&committed)) {
+        // The record counts the seqs in front of these messages as settled.
+        if (recorded_end < messages->run.first)
+            changes.on_committed(
+                {{recorded_end, messages->run.first - recorded_end}}, record.settled().floor());
+    } else if (const auto* const settled = std::get_if<storage::SettledEntry>(&committed)) {
         changes.on_committed(settled->runs, record.settled().floor());
-        order.forget_taken_below(record.settled().floor());
+        order.forget_settled(settled->runs, record.settled().floor());
     }
 }
 
@@ -144,12 +124,12 @@ std::vector<storage::SeqRun> Queue::handed_out() const {
     order.for_each_resident([&](const QueuedMessage& entry) {
         if (!entry.delivered) others.insert(entry.seq);
     });
-    const ColdRange& cold = order.cold();
-    const Seq from = std::max(cold.from, delivered_before ? delivered_before->end : 0);
-    if (from < cold.to) {
+    for (const storage::SeqRun& cold : order.cold_runs()) {
+        const Seq from = std::max(cold.first, delivered_before ? delivered_before->end : 0);
+        if (from >= cold.end()) continue;
         static const SeqSet none;
         const SeqSet& exactly = delivered_before ? delivered_before->exactly : none;
-        for (const storage::SeqRun& run : exactly.missing({from, cold.to - from}))
+        for (const storage::SeqRun& run : exactly.missing({from, cold.end() - from}))
             others.insert_run(run);
     }
     return others.missing({1, order.next_seq() - 1});
@@ -172,7 +152,7 @@ void Queue::restore(std::uint64_t now_ms) {
         delivered_before = std::move(before);
     }
     changes.on_committed({}, record.settled().floor());
-    stored.end = raft_committed_end = next;
+    raft_committed_end = next;
     if (stream) {
         stream->restore(record.stream(), record.settled().floor(), next, now_ms);
         return count_stream();

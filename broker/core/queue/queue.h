@@ -64,17 +64,6 @@ struct PersistentMessages {
     }
 };
 
-/// Which persistent messages the store can give back.
-struct StoredMessages {
-    /// Those below.
-    storage::Seq end = 1;
-    /// (lsn, end): messages below `end` are in commits up to `lsn`. Ascending; some may be merged.
-    std::vector<std::pair<storage::Lsn, storage::Seq>> commits;
-
-    void on_committed(storage::Lsn lsn, storage::Seq commit_end);
-    void on_retired(storage::Lsn last);
-};
-
 /// Which messages an earlier process may have handed out: those below `end`, or exactly these.
 struct DeliveredBefore {
     storage::Seq end = 0;
@@ -118,10 +107,12 @@ struct Queue {
     bool is_settled(storage::Seq seq) const {
         return changes.is_settled(seq) || record.settled().contains(seq);
     }
+    /// Returns the seq from which persistent messages wait for their commits.
+    storage::Seq stored_end() const { return persistent ? record.next_seq() : UINT64_MAX; }
     /// Returns true if the message is ready, and only the store has it.
     bool is_cold(storage::Seq seq) const {
         const ColdRange& cold = order.cold();
-        return cold.from <= seq && seq < cold.to && !is_settled(seq) && !order.is_taken_ahead(seq);
+        return cold.from <= seq && seq < cold.to && !is_settled(seq) && !order.has_left_cold(seq);
     }
     /// Returns true if one of its ready messages cannot be read from disk.
     bool is_damaged() const {
@@ -171,7 +162,6 @@ struct Queue {
     std::shared_ptr<MessageTally> leased;
 
     PersistentMessages persistents;
-    StoredMessages stored;
     /// Of a replicated queue: persistent messages below are agreed on. Others are not handed out: the next node to serve the queue would do
     /// so as if for the first time.
     storage::Seq raft_committed_end = 1;
@@ -246,7 +236,7 @@ struct Queue {
     Milliseconds fresh_since{0};
     /// A read of its cold messages is under way.
     bool reading = false;
-    /// One of its pages in the scratch file cannot be read.
+    /// One of its pages cannot be read.
     bool has_damaged_page = false;
     /// The first stored message that was found to be unreadable, or 0.
     storage::Seq damaged_at = 0;

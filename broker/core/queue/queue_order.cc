@@ -3,6 +3,7 @@
 #include "broker/core/message/repacker.h"
 
 #include <algorithm>
+#include <iterator>
 
 namespace lvt::broker {
 
@@ -31,9 +32,8 @@ Seq QueueOrder::enqueue(QueuedMessage&& entry) {
 }
 
 bool QueueOrder::overtakes(const Message& message) {
-    if (!head_.is_high(message)) return false;
-    head_.add_high_ring();
-    return true;
+    if (head_.is_high(message)) head_.add_high_ring();
+    return head_.has_priorities() && (tail_.empty() || head_.level_of(message) > 0);
 }
 
 void QueueOrder::requeue(std::vector<QueuedMessage> entries) {
@@ -53,13 +53,14 @@ void QueueOrder::requeue(std::vector<QueuedMessage> entries) {
     for (QueuedMessage& entry : entries) {
         const bool is_ahead = taken_ahead_->erase_run({entry.seq, 1}) > 0 && behind_head_;
         const bool is_cold = cold().from <= entry.seq && entry.seq < cold().to;
-        if (is_ahead && is_cold && entry.message->persistent()) {
+        if (is_ahead && is_cold && !head_.has_priorities() && entry.message->persistent()) {
             cold_.put_back(entry);
-        } else if (is_ahead && entry.seq >= tail_from_) {
+        } else if (is_ahead && entry.seq >= tail_from_ && !overtakes(*entry.message)) {
             resident_.add(*entry.message);
             body_bytes_ += entry.message->body().size();
             to_tail.push_back(std::move(entry));
         } else {
+            if (is_ahead && is_cold) note_lifted(entry.seq);
             to_head.push_back(std::move(entry));
         }
     }
@@ -114,7 +115,7 @@ std::optional<QueuedMessage> QueueOrder::take_ahead(const QueuedMessage& copy, R
     const Seq delivered_end = delivered_end_;
     std::optional<QueuedMessage> entry = take_at(copy.seq);
     delivered_end_ = delivered_end;
-    if (!entry && cold().from <= copy.seq && copy.seq < cold().to) {
+    if (!entry && cold().from <= copy.seq && copy.seq < cold().to && !has_left_cold(copy.seq)) {
         recount = take_cold(copy);
         entry = copy;
     }
@@ -125,8 +126,14 @@ std::optional<QueuedMessage> QueueOrder::take_ahead(const QueuedMessage& copy, R
 }
 
 std::vector<storage::SeqRun> QueueOrder::cold_runs() const {
-    const storage::SeqRun all{cold().from, cold().to - cold().from};
-    return taken_ahead_ ? taken_ahead_->missing(all) : std::vector{all};
+    if (!cold_.active()) return {};
+    std::vector<storage::SeqRun> runs{{cold().from, cold().to - cold().from}};
+    for (const SeqSet* const left : {taken_ahead_.get(), lifted_.get()}) {
+        if (left == nullptr) continue;
+        for (const storage::SeqRun& run : std::exchange(runs, {}))
+            std::ranges::copy(left->missing(run), std::back_inserter(runs));
+    }
+    return runs;
 }
 
 Recount QueueOrder::take_cold(const QueuedMessage& entry) {
@@ -154,6 +161,7 @@ std::uint64_t QueueOrder::purge() {
     head_.clear();
     tail_.clear();
     cold_.clear();
+    lifted_.reset();
     behind_head_ = false;
     body_bytes_ = 0;
     paged_bytes_ = 0;
@@ -166,14 +174,19 @@ std::uint64_t QueueOrder::absent_count() const {
     return count;
 }
 
+std::size_t QueueOrder::low_count() const {
+    return kLowBytes / (1 + cold().bytes / std::max<std::uint64_t>(1, cold().count));
+}
+
 bool QueueOrder::runs_low() const {
     if (!cold_.active()) return false;
-    if (gathering()) return true;
-    const PagedRing& head = head_.lowest();
-    if (head.has_pages()) return false;
-    const std::uint64_t of_each =
-        cold_.range().bytes / std::max<std::uint64_t>(1, cold_.range().count);
-    return head.empty() || head.size() * of_each < kLowBytes;
+    // The reads of the levels have missed a message. A read of the whole range shows why.
+    if (head_.has_priorities()) return levels_.all_read_to() > cold().from;
+    return !head_.lowest().has_pages() && head_.lowest().size() <= low_count();
+}
+
+[[gnu::noinline]] bool QueueOrder::awaits_level() const {
+    return cold_.active() && (levels_.blocking() || runs_low());
 }
 
 void QueueOrder::evict(const QueuedMessage& entry) {
@@ -187,46 +200,10 @@ bool QueueOrder::is_evictable(const QueuedMessage& entry, Seq stored_end) const 
     return entry.seq < stored_end && entry.seq >= delivered_end_ && entry.message->persistent();
 }
 
-bool QueueOrder::is_evictable(const QueuePage* page, Seq stored_end) const {
-    if (!page || page->to > stored_end || page->from < delivered_end_) return false;
-    std::uint64_t persistent = 0;
-    for (const storage::SeqRun& run : page->persistent) persistent += run.count;
-    return persistent == page->count;
-}
-
-std::vector<storage::PageId> QueueOrder::release_pages(Seq stored_end) {
-    std::vector<storage::PageId> released;
-    if (head_.has_priorities()) return released;
-    if (!cold_.active()) {
-        if (!tail_.empty() || !is_evictable(head_.lowest().first_page(), stored_end))
-            return released;
-        head_.lowest().split_at_pages(tail_);
-    }
-    while (tail_.has_pages()) {
-        while (tail_.has_front() && is_evictable(tail_.front(), stored_end))
-            evict(tail_.pop_front());
-        const QueuePage* const page = tail_.first_page();
-        if (tail_.has_front() || !is_evictable(page, stored_end)) break;
-        cold_.add(
-            {page->persistent.front().first,
-             page->persistent.back().end(),
-             page->count,
-             page->persistent_bytes,
-             page->persistent_body_bytes});
-        paged_bytes_ -= std::min(paged_bytes_, page->persistent_bytes);
-        body_bytes_ -= page->persistent_body_bytes;
-        tail_from_ = page->persistent.back().end();
-        released.push_back(page->id);
-        tail_.page_in({});
-    }
-    note_what_is_behind();
-    return released;
-}
-
 std::uint64_t QueueOrder::page_out(Seq stored_end, std::uint64_t keep_bytes) {
     PagedRing& head = head_.lowest();
-    if (head_.has_priorities() || head.has_pages()) return 0;
-    if (!cold_.active() && !tail_.empty()) return 0;
+    if (head_.has_priorities()) return 0;
+    if (!cold_.active() && (head.has_pages() || !tail_.empty())) return 0;
     const std::uint64_t before = resident_.bytes();
     const auto evictable = [&](const QueuedMessage& one) { return is_evictable(one, stored_end); };
     if (!cold_.active()) {
@@ -249,28 +226,45 @@ std::uint64_t QueueOrder::page_out(Seq stored_end, std::uint64_t keep_bytes) {
     return before - resident_.bytes();
 }
 
+void QueueOrder::note_lifted(Seq seq) {
+    if (!lifted_) lifted_ = std::make_unique<SeqSet>();
+    lifted_->insert(seq);
+}
+
+Recount QueueOrder::lift(std::vector<QueuedMessage> entries) {
+    Recount recount;
+    ready_total_ -= ready();
+    for (const QueuedMessage& entry : entries) {
+        resident_.add(*entry.message);
+        body_bytes_ += entry.message->body().size();
+        cold_.take(entry, recount);
+        note_lifted(entry.seq);
+    }
+    head_.merge(std::move(entries));
+    ready_total_ += ready();
+    return recount;
+}
+
 Recount QueueOrder::page_in(std::vector<QueuedMessage> entries, Seq covered) {
     Recount recount;
     if (!cold_.active()) return recount;
     ready_total_ -= ready();
-    // Newer messages of high priority may have overtaken these, so they are merged in.
-    std::vector<QueuedMessage> high;
-    for (auto& entry : entries) {
-        if (entry.seq < cold_.range().from || entry.seq >= cold_.range().to) continue;
+    std::erase_if(entries, [&](const QueuedMessage& entry) {
+        return entry.seq < cold().from || entry.seq >= cold().to;
+    });
+    for (const QueuedMessage& entry : entries) {
         resident_.add(*entry.message);
         body_bytes_ += entry.message->body().size();
         cold_.take(entry, recount);
-        if (overtakes(*entry.message))
-            high.push_back(std::move(entry));
-        else
-            head_.put(std::move(entry));
+        if (head_.is_high(*entry.message)) head_.add_high_ring();
     }
-    if (!high.empty()) head_.merge(std::move(high));
+    head_.merge(std::move(entries));
     cold_.pass(covered, recount);
     ready_total_ += ready();
+    if (lifted_) lifted_->raise_floor(cold().from);
     if (cold_.active()) return recount;
-    if (head_.lowest().empty() && (!head_.has_priorities() || tail_.has_pages()))
-        std::swap(head_.lowest(), tail_);
+    lifted_.reset();
+    if (head_.lowest().empty()) std::swap(head_.lowest(), tail_);
     if (!tail_.has_pages()) {
         while (!tail_.empty()) head_.put(tail_.pop_front());
     }
@@ -279,15 +273,13 @@ Recount QueueOrder::page_in(std::vector<QueuedMessage> entries, Seq covered) {
 }
 
 std::vector<QueuedMessage> QueueOrder::page_out_to(
-    storage::PageId id, std::uint64_t keep_bytes, std::uint64_t page_bytes, bool keeps_requeued,
-    bool takes_front) {
+    const PageCut& cut, bool keeps_requeued, bool takes_front) {
     const Seq kept_below = keeps_requeued ? std::max(delivered_end_, restored_end_) : 0;
-    std::vector<QueuedMessage> out;
-    if (!head_.has_priorities() || tail_.has_pages())
-        out = tail_.page_out(id, 0, page_bytes, kept_below);
+    std::vector<QueuedMessage> out =
+        tail_.page_out({cut.id, 0, cut.page_bytes, cut.stored_end}, kept_below);
     head_.for_each([&](PagedRing& ring) {
-        if (out.empty()) out = ring.page_out(id, keep_bytes, page_bytes, kept_below);
-        if (out.empty() && takes_front) out = ring.page_out_front(id, keep_bytes, page_bytes);
+        if (out.empty()) out = ring.page_out(cut, kept_below);
+        if (out.empty() && takes_front) out = ring.page_out_front(cut);
     });
     for (const QueuedMessage& entry : out) {
         resident_.remove(*entry.message);

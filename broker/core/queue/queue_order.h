@@ -3,16 +3,19 @@
 //
 //   head (in memory) | cold (on disk only) | tail (in memory)       all ascending by seq
 //
-// Parts of the head and the tail that the store does not have may be in pages of the scratch file
-// (PagedRing).
+// The cold range has only persistent messages that were never delivered, and takes no memory. Any
+// other part of the head and the tail may be in pages (PagedRing).
 //
-// Messages are taken from the head. A queue with priorities has one head per priority
-// (PriorityRings), and takes from the highest that has any. New messages go to the head while
-// nothing is cold, and otherwise to the tail. A requeued message returns to the place of its seq.
-// That is in the head, because cold messages have never been delivered. Only a message from
-// take_ahead() may return further back.
+// Messages are taken from the head. New messages go to the head while nothing is cold, and
+// otherwise to the tail. A requeued message returns to the place of its seq. That is in the head,
+// except for a message from take_ahead().
+//
+// A queue with priorities has one head per priority (PriorityRings), and takes from the highest
+// that has any. It has a cold range only from before a start, or from before it had priorities. New
+// messages go to their heads, and cold ones are lifted there one priority at a time (ColdLevels).
 #pragma once
 
+#include "broker/core/queue/cold_levels.h"
 #include "broker/core/queue/cold_messages.h"
 #include "broker/core/queue/priority_rings.h"
 #include "broker/core/queue/resident_bytes.h"
@@ -90,13 +93,19 @@ public:
     /// Takes a message out ahead of its turn, from memory or from the cold range. `copy` is the
     /// message as it was read. Returns nothing if it is in a page, or is not in the queue.
     std::optional<QueuedMessage> take_ahead(const QueuedMessage& copy, Recount& recount);
-    /// A read from the store must skip such a message, because it is not ready.
+    /// Such a message is not ready.
     bool is_taken_ahead(storage::Seq seq) const {
         return taken_ahead_ && taken_ahead_->contains(seq);
     }
-    /// All messages below `floor` are settled.
-    void forget_taken_below(storage::Seq floor) {
+    /// A read of the cold range must skip such a message.
+    bool has_left_cold(storage::Seq seq) const {
+        return is_taken_ahead(seq) || (lifted_ && lifted_->contains(seq));
+    }
+    /// The record has `runs` and all messages below `floor` as settled.
+    void forget_settled(const std::vector<storage::SeqRun>& runs, storage::Seq floor) {
         if (taken_ahead_) taken_ahead_->raise_floor(floor);
+        if (!lifted_) return;
+        for (const storage::SeqRun& run : runs) lifted_->erase_run(run);
     }
     /// Drops all ready messages, and returns their number.
     std::uint64_t purge();
@@ -144,7 +153,7 @@ public:
     // Returns the part of the queue that is only in the store.
 
     const ColdRange& cold() const { return cold_.range(); }
-    /// Returns the cold range without the messages that were taken ahead. Requires cold().active().
+    /// Returns the cold range without the messages that have left it.
     std::vector<storage::SeqRun> cold_runs() const;
     /// Returns true if the count of the cold messages is exact.
     bool counted() const { return cold_.exact(); }
@@ -154,11 +163,13 @@ public:
     /// `stored_end` that were never delivered. The first `keep_bytes` stay. Returns the freed
     /// bytes.
     std::uint64_t page_out(storage::Seq stored_end, std::uint64_t keep_bytes);
-    /// Makes cold the pages whose messages are all below `stored_end`, as far as they adjoin the
-    /// cold range. Returns these pages, which the caller must drop. No page may be loading.
-    std::vector<storage::PageId> release_pages(storage::Seq stored_end);
     /// Pages in the cold range up to `covered`. `entries` must ascend, and none may be settled.
     Recount page_in(std::vector<QueuedMessage> entries, storage::Seq covered);
+    /// Pages in cold messages of a queue with priorities. Those between them stay cold.
+    Recount lift(std::vector<QueuedMessage> entries);
+    /// Returns true if the cold range is read one priority at a time.
+    bool reads_levels() const { return head_.has_priorities() && cold_.active(); }
+    ColdLevels& levels() { return levels_; }
     /// Removes a message that has been read from the cold range for good.
     Recount take_cold(const QueuedMessage& entry);
     /// See ColdMessages::drop.
@@ -170,18 +181,15 @@ public:
         return take_cold(entry);
     }
 
-    /// Takes out the messages that would be delivered last, for the page `id`. Returns none if
-    /// there are too few for a page. With `keeps_requeued`, messages that have returned to their
-    /// places stay, because late acks, claims and late deletes do not search pages. For
-    /// `takes_front`, see PagedRing::page_out_front().
+    /// Takes out the messages that would be delivered last, for a page. Returns none if there are
+    /// too few. With `keeps_requeued`, messages that have returned to their places stay, because
+    /// late acks, claims and late deletes do not search pages. For `takes_front`, see
+    /// PagedRing::page_out_front().
     std::vector<QueuedMessage> page_out_to(
-        storage::PageId id, std::uint64_t keep_bytes, std::uint64_t page_bytes,
-        bool keeps_requeued = false, bool takes_front = false);
+        const PageCut& cut, bool keeps_requeued = false, bool takes_front = false);
     void repack(Repacker& repacker);
     /// Returns the page that is needed next or soon.
-    std::optional<storage::PageId> wanted_page() const {
-        return gathering() ? std::nullopt : head_.wanted_page();
-    }
+    std::optional<storage::PageId> wanted_page() const { return head_.wanted_page(); }
     void page_in(storage::PageId id, std::vector<QueuedMessage> entries);
     /// Pages in those of a page's `entries` that are at `positions`. Returns the others, which stay
     /// in the page.
@@ -189,11 +197,11 @@ public:
         storage::PageId id, std::vector<QueuedMessage> entries,
         const std::vector<storage::Seq>& positions);
 
-    bool wants_page_in() const {
-        return cold_.active() && (head_.lowest().empty() || head_.has_priorities());
-    }
+    bool wants_page_in() const { return cold_.active() && head_.lowest().empty(); }
     /// Returns true if the store has more messages, and less than about kLowBytes precede them.
     bool runs_low() const;
+    /// Returns a level for which that is true. Requires reads_levels().
+    std::optional<std::size_t> low_level() const { return levels_.running_low(low_count()); }
     /// Frees the capacity that an earlier backlog has left.
     void shrink_to_fit() {
         head_.shrink_to_fit();
@@ -203,11 +211,13 @@ public:
 private:
     static constexpr std::uint64_t kLowBytes = 512 * 1024;
 
-    /// With priorities, all cold messages must be read before any message is taken.
-    bool gathering() const { return head_.has_priorities() && cold_.active(); }
+    /// Returns about how many messages have kLowBytes.
+    std::size_t low_count() const;
+    /// Returns true if a message that is next in the order may be cold.
+    bool awaits_level() const;
     /// Returns null if the first ready message is not in memory.
     const PagedRing* next_ring() const {
-        if (behind_head_ && gathering()) [[unlikely]]
+        if (behind_head_ && head_.has_priorities() && awaits_level()) [[unlikely]]
             return nullptr;
         return head_.next();
     }
@@ -228,15 +238,15 @@ private:
     void evict(const QueuedMessage& entry);
     /// Returns true if the message can be read from the store, and was never delivered.
     bool is_evictable(const QueuedMessage& entry, storage::Seq stored_end) const;
-    bool is_evictable(const QueuePage* page, storage::Seq stored_end) const;
+    void note_lifted(storage::Seq seq);
     void release_memory();
 
     std::uint64_t& ready_total_;
     ResidentBytes resident_;
     PriorityRings head_;
     ColdMessages cold_;
-    /// With priorities it is used only while something is cold, and has no pages. A quorum queue's
-    /// tail may have pages from before its first message of high priority.
+    ColdLevels levels_{head_, cold_.range()};
+    /// It has only messages of the lowest level.
     PagedRing tail_;
     /// Some messages are cold or in the tail.
     bool behind_head_ = false;
@@ -249,6 +259,8 @@ private:
     storage::Seq tail_from_ = 0;
     /// It is null until take_ahead() is used.
     std::unique_ptr<SeqSet> taken_ahead_;
+    /// These messages in the cold range are not cold any more. It is null if there are none.
+    std::unique_ptr<SeqSet> lifted_;
     /// This counts the bodies of the messages that are not cold.
     std::uint64_t body_bytes_ = 0;
     /// This counts the messages in pages, by Message::charge().

@@ -1,5 +1,7 @@
 #include "broker/core/queue/reserved_messages.h"
 
+#include <ranges>
+
 namespace lvt::broker {
 
 using storage::Seq;
@@ -57,6 +59,11 @@ void ReservedMessages::add(QueuedMessage entry) {
     const Seq seq = entry.seq;
     tally_.add(*entry.message);
     messages_.emplace(seq, std::pair(awaited_.extract(seq).mapped(), std::move(entry)));
+}
+
+std::vector<Seq> ReservedMessages::first_awaited(std::size_t count_max) const {
+    return awaited_ | std::views::keys | std::views::take(count_max) |
+           std::ranges::to<std::vector>();
 }
 
 void ReservedMessages::pass(Seq covered) {

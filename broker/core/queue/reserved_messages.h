@@ -47,6 +47,7 @@ public:
     void pass(storage::Seq covered);
     /// Requires awaits().
     storage::Seq first_awaited() const { return awaited_.begin()->first; }
+    std::vector<storage::Seq> first_awaited(std::size_t count_max) const;
     /// Counts the messages that have been read.
     const MessageTally& tally() const { return tally_; }
     bool empty() const { return awaited_.empty() && messages_.empty(); }

@@ -101,7 +101,7 @@ void RemoteMover::send_move(RemoteNode& peer, RemoteMove move) {
     if (can_return && target && target->settings.has_length_limit())
         tell(peer, PeerImport{kSingleImport | peer.published});
     peer.outgoing.queues = move.queues;
-    core_.disk.charge_sent(*move.copy);
+    core_.disk.charge_sent(move.copy->charge());
     send_publish(peer, move.copy, true);
     peer.awaited.push_back({peer.published, std::move(move)});
 }

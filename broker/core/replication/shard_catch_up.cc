@@ -151,14 +151,15 @@ bool ShardCatchUp::try_reply(Read& read) {
     const Queue* const queue = core_.topology.find_queue(asked.queue);
     if (queue && queue->reading) return false;
     read.begun = true;
-    core_.output.store.push_back(FollowJournalRequest{});
     core_.output.store.push_back(
         ReadRequest{asked.queue, asked.from, asked.to, kCatchUpReplyBytes});
     return false;
 }
 
 bool ShardCatchUp::on_read(const LoadedBatch& batch) {
-    if (reads_.empty() || batch.is_replay) return false;
+    if (reads_.empty() || batch.is_replay ||
+        batch.purpose.kind != storage::ReadPurpose::Kind::range)
+        return false;
     const Read& read = reads_.front();
     if (!read.begun || read.asked.queue != batch.queue || read.asked.from != batch.from)
         return false;

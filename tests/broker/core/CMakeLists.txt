@@ -33,6 +33,7 @@ leveret_test(core_behaviour_test
         delivery/delayed_retry_test.cc
         delivery/queue_features_test.cc
         delivery/slow_start_test.cc
+        delivery/stored_backlog_test.cc
         methods/behaviour_test.cc
         methods/channel_close_test.cc
         methods/rabbitmq_4_test.cc
@@ -125,10 +126,10 @@ leveret_test(core_unit_test
         peer/peer_item_test.cc
         queue/delayed_messages_test.cc
         queue/duplicate_filter_test.cc
+        queue/page_index_test.cc
         queue/queue_order_test.cc
         queue/queue_record_test.cc
         queue/seq_set_test.cc
-        queue/stored_messages_test.cc
         queue/ttl_history_test.cc
         replication/committed_entries_test.cc
         replication/log_salvage_test.cc

@@ -71,9 +71,14 @@ class Scratch(BrokerCase):
     durable = True
     settings = ("vm_memory_high_watermark.absolute=200MB",)
 
-    def test_a_damaged_page_stops_only_its_queue_and_a_restart_has_every_message(self):
-        bodies = random_bodies(400)
-        publish(self.broker, bodies)
+    def test_a_damaged_page_stops_only_its_queue_and_a_restart_has_the_persistent_messages(self):
+        bodies = random_bodies(200)
+        raw = raw_amqp.RawConnection(self.broker.host_port)
+        raw.declare_queue("q")
+        for body in bodies:
+            raw.send(raw_amqp.publish_bytes("", "q", bytes(BODY_BYTES), persistent=False)
+                     + raw_amqp.publish_bytes("", "q", body))
+        raw.close()
         scratch = self.broker.data_dir / "scratch"
         await_true(lambda: scratch.exists() and scratch.stat().st_size > 2 * MB,
                    self.broker.log_text)
@@ -97,7 +102,7 @@ class Scratch(BrokerCase):
         left = raw.message_count("q")
         raw.close()
         received.update(consume(self.broker, left))
-        self.assertTrue(received == set(bodies))
+        self.assertTrue(received - {bytes(BODY_BYTES)} == set(bodies))
 
 
 @needs_own_broker
@@ -208,8 +213,8 @@ class SimulatedDays(BrokerCase):
         stored = self.STEPS * 25 * BODY_BYTES
         written = self.written_bytes() - before
         print(f"{written / stored:.1f} bytes written per byte stored")
-        # A message goes to the journal, perhaps to the scratch file, and to a table.
-        self.assertLess(written, 5 * stored)
+        # A message goes to the journal and to a table, and small tables are merged.
+        self.assertLess(written, 4 * stored)
 
 
 @needs_own_broker

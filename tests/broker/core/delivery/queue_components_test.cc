@@ -286,9 +286,8 @@ TEST(Paging, ExcessMessagesArePagedOutAndIn) {
                 pages[write->id] = {write->id, std::move(write->bytes).take().join()};
             } else if (const auto* const take = std::get_if<TakePageRequest>(&request)) {
                 EXPECT_EQ(
-                    components.paging.on_page(
-                        load(components.core.pool, pages.extract(take->id).mapped())),
-                    &queue);
+                    components.paging.on_page(load(components.core.pool, pages.at(take->id))),
+                    std::vector{&queue});
             }
         }
     };

@@ -36,7 +36,7 @@ public:
         entry.seq = ++last_seq_;
         entry.message = std::move(message);
         due_.emplace(now_ + delay, entry.seq);
-        messages_->add(std::move(entry), now_);
+        messages_->add(std::move(entry));
     }
     /// Advances to the next deadline, but by at most `most` milliseconds.
     void advance(std::uint64_t most) {
@@ -50,26 +50,26 @@ public:
     }
     void page_out() {
         const storage::PageId id(++last_page_);
-        std::vector<QueuedMessage> page = messages_->page_out(id, 1'000, 5'000);
+        std::vector<QueuedMessage> page = messages_->page_out(id, 1'000, 5'000, last_seq_);
         if (!page.empty()) pages_.emplace(id, std::move(page));
     }
     bool empty() const { return due_.empty() && messages_->size() == 0 && pages_.empty(); }
     SeededRandom& random() { return random_; }
+    std::uint64_t peak_bytes() const { return peak_bytes_; }
     std::size_t pages() const { return pages_.size(); }
 
 private:
     void run() {
         for (;;) {
-            while (messages_->move_one(now_)) {
+            peak_bytes_ = std::max(peak_bytes_, gauge_);
+            while (const auto entry = messages_->take_due(now_)) {
+                ASSERT_FALSE(due_.empty());
+                EXPECT_EQ(entry->seq, due_.begin()->second);
+                due_.erase(due_.begin());
             }
             const auto page = messages_->wanted_page(now_);
             if (!page) break;
             messages_->page_in(*page, std::move(pages_.extract(*page).mapped()));
-        }
-        while (const auto entry = messages_->take_due(now_)) {
-            ASSERT_FALSE(due_.empty());
-            EXPECT_EQ(entry->seq, due_.begin()->second);
-            due_.erase(due_.begin());
         }
         ASSERT_TRUE(due_.empty() || due_.begin()->first > now_) << "late";
         ASSERT_EQ(messages_->size(), due_.size());
@@ -79,6 +79,7 @@ private:
     MessagePool pool_;
     Exchange exchange_{"later", ExchangeType::fanout};
     std::uint64_t gauge_ = 0;
+    std::uint64_t peak_bytes_ = 0;
     std::optional<DelayedMessages> messages_{std::in_place, exchange_, gauge_};
     std::uint64_t now_ = kBegin;
     storage::Seq last_seq_ = 0;
@@ -86,6 +87,16 @@ private:
     std::set<std::pair<std::uint64_t, storage::Seq>> due_;
     std::map<storage::PageId, std::vector<QueuedMessage>> pages_;
 };
+
+TEST(DelayedMessages, ThoseThatAreDueTogetherReturnOnePageAtATime) {
+    DelayedModel model(1);
+    for (int i = 0; i < 20'000; ++i) {
+        model.add(60'000);
+        if (i % 50 == 0) model.page_out();
+    }
+    while (!model.empty() && !testing::Test::HasFatalFailure()) model.advance(60'000);
+    EXPECT_LT(model.peak_bytes(), 50'000U);
+}
 
 TEST(DelayedMessages, ComeInTimeAndInOrderWhateverIsInPages) {
     std::size_t most_pages = 0;

@@ -27,12 +27,12 @@ protected:
 
 TEST_F(QueueOrderTest, AMessageThatMovedToTheTailDoesNotEndThePaging) {
     for (int i = 0; i < 2; ++i) order.enqueue(message("old"));
-    ASSERT_EQ(order.page_out_to(storage::PageId(1), 1, 1).size(), 1u);
+    ASSERT_EQ(order.page_out_to({storage::PageId(1), 1, 1}).size(), 1u);
     QueuedMessage returned = *order.take();
     returned.delivered = true;
     const storage::Seq seq = order.enqueue(std::move(returned));
     order.enqueue(message("new"));
-    for (const unsigned id : {2U, 3U}) (void)order.page_out_to(storage::PageId(id), 1, 1, true);
+    for (const unsigned id : {2U, 3U}) (void)order.page_out_to({storage::PageId(id), 1, 1}, true);
     EXPECT_EQ(order.resident_bytes(), 0u);
     order.for_each_page([&](const QueuePage& page) {
         EXPECT_EQ(page.delivered.size(), page.from == seq ? 1u : 0u);
@@ -147,7 +147,7 @@ TEST_F(QueueOrderTest, AgreesWithASortedList) {
                 if (random() % 5) break;
                 const storage::PageId id(++last_page);
                 auto page =
-                    order.page_out_to(id, random() % 1000, 1 + random() % 1000, random() % 2);
+                    order.page_out_to({id, random() % 1000, 1 + random() % 1000}, random() % 2);
                 if (!page.empty()) pages[id] = std::move(page);
                 break;
             }

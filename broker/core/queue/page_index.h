@@ -1,0 +1,37 @@
+// PageIndex lists the messages of a page in their order. It stays in memory, so it is compact: a
+// run of consecutive messages with the same counts takes a few bytes, however long it is.
+//
+//   run: varint (gap to the previous run, zigzag) << 3 | flags
+//        [varint length, flag 1] [varint delivery count, returns << 1 | delivered, flag 2]
+//
+// A run with flag 4 stands for entries without a seq.
+#pragma once
+
+#include "broker/core/queue/consumer.h"
+
+#include <span>
+#include <vector>
+
+namespace lvt::broker {
+
+/// Returns true if the message must stay in memory until its commit is durable. The persistent
+/// messages below `stored_end` are durable.
+inline bool awaits_commit(const QueuedMessage& entry, storage::Seq stored_end) {
+    return entry.seq >= stored_end && entry.message->persistent();
+}
+
+class PageIndex {
+public:
+    /// An entry with this seq only takes up a position, and its counts are not kept.
+    static constexpr storage::Seq kNone = 0;
+
+    explicit PageIndex(std::span<const QueuedMessage> entries);
+
+    /// Returns the entries without their messages.
+    std::vector<QueuedMessage> entries() const;
+
+private:
+    Bytes runs_;
+};
+
+}  // namespace lvt::broker
