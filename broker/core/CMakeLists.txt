@@ -47,7 +47,6 @@ leveret_library(leveret_core CORE_HEADERS
         delivery/deduplication.cc
         delivery/direct_replies.cc
         delivery/hidden_messages.cc
-        delivery/large_deliveries.cc
         delivery/leases.cc
         delivery/message_ids.cc
         delivery/resent_publishes.cc

@@ -313,7 +313,6 @@ TurnOutput& CoreState::end_turn(Time now) {
     if (may_go_on()) sessions_.resume_yielded();
     if (!core_.events.empty()) event_exchange_.publish();
     if (!core_.stopping) trim_caches(core_);
-    consumers_.large().resume_queues();
     do {
         if (sessions_.order().has_released()) sessions_.resume_ordered();
         if (sessions_.has_parked_closes() && sessions_.begin_close_check()) {
@@ -325,6 +324,7 @@ TurnOutput& CoreState::end_turn(Time now) {
         if (!transactions_.is_under_way() &&
             (snapshot_wanted_ || core_.commits.due(core_.now.monotonic, core_.topology)))
             build_commit();
+        consumers_.resume_queues();
     } while (core_.waiters.run_due(core_.commits, *this) || sessions_.order().has_released() ||
              (!core_.to_run.empty() && dispatcher_.turn_has_room()));
     if (dispatcher_.take_caught_up()) flow_control_.release_if_any();
@@ -368,7 +368,6 @@ std::optional<Milliseconds> CoreState::next_deadline() const {
     };
     consider(core_.commits.deadline());
     consider(consumers_.next_slow_start());
-    consider(consumers_.large().next_deadline());
     consider(queue_limits_.next_timer());
     consider(paging_.next_page_out());
     consider(flow_control_.next_deadline());

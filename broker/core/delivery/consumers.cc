@@ -48,6 +48,29 @@ void Consumers::release(Credit& credit, std::uint64_t amount) {
     }
 }
 
+/// Beyond their limit, unacknowledged messages may take as much memory again. A queue gets a part
+/// of that while many more of its messages would fit. So large messages stop first, and a queue
+/// whose clients hold nothing never stops.
+[[gnu::noinline]] bool Consumers::holds_its_share(const Queue& queue) const {
+    constexpr std::uint64_t kSpareMessages = 64;
+    const Credit& all = core_.all_unacked;
+    const std::uint64_t spare = 2 * all.limit - std::min(all.used, 2 * all.limit);
+    return queue.unacked_body_bytes * kSpareMessages > spare * queue.unacked;
+}
+
+[[gnu::noinline]] void Consumers::hold_back(const Queue& queue) {
+    if (!queue.consumers.empty()) held_back_.insert(queue.uid);
+}
+
+void Consumers::resume_held_back() {
+    std::erase_if(held_back_, [this](storage::QueueUid uid) {
+        Queue* const queue = core_.topology.find_queue(uid);
+        if (queue && lacks_memory(*queue)) return false;
+        if (queue) core_.list_to_run(*queue);
+        return true;
+    });
+}
+
 void Consumers::warn_of_unacked() {
     if (core_.now.monotonic < next_warning_) return;
     constexpr Milliseconds kPause{60'000};

@@ -1,9 +1,8 @@
 // Consumers: the consumers of this node's queues, and their credit: prefetch limits, connections
-// that do not read, and the memory for unacknowledged messages.
+// that do not read, the memory for unacknowledged messages, and a journal that is behind.
 #pragma once
 
 #include "broker/core/context/core_context.h"
-#include "broker/core/delivery/large_deliveries.h"
 
 #include <set>
 #include <unordered_map>
@@ -27,10 +26,23 @@ public:
 
     /// Returns the consumer for the queue's next message, or null if none may have one.
     Consumer* next(Queue& queue) {
-        return core_.all_unacked.available() ? queue.consumers.next() : large_.next(queue);
+        if (!lacks_memory(queue)) [[likely]]
+            return queue.consumers.next();
+        hold_back(queue);
+        return nullptr;
     }
-    LargeDeliveries& large() { return large_; }
-    const LargeDeliveries& large() const { return large_; }
+    /// Returns true if the queue must not deliver until the journal has caught up. A client can
+    /// turn any delivery into a dead letter or a move to the tail, which stays in memory until it
+    /// is synced. Publishers stop at half of this limit, so they do not starve consumers.
+    bool awaits_journal(const Queue& queue) const {
+        return core_.commits.unsynced_bytes() > 2 * core_.options.unsynced_bytes_max &&
+               (queue.persistent || queue.entry.settings.dead_letter_exchange);
+    }
+    /// Schedules the queues that next() has held back, if they have memory again.
+    void resume_queues() {
+        if (!held_back_.empty()) [[unlikely]]
+            resume_held_back();
+    }
 
     /// Returns credit and resumes the consumers that were parked on it, longest waiting first.
     void release(Credit& credit, std::uint64_t amount);
@@ -45,10 +57,16 @@ public:
     void warn_of_unacked();
 
 private:
+    bool lacks_memory(const Queue& queue) const {
+        return awaits_journal(queue) || (!core_.all_unacked.available() && holds_its_share(queue));
+    }
+    bool holds_its_share(const Queue& queue) const;
+    void hold_back(const Queue& queue);
+    void resume_held_back();
     Milliseconds time_until_open(const Consumer& consumer) const;
 
     CoreContext& core_;
-    LargeDeliveries large_{core_};
+    std::set<storage::QueueUid> held_back_;
     std::uint64_t last_id_ = 0;
     std::unordered_map<std::uint64_t, Consumer*> consumers_;
     std::set<std::pair<Milliseconds, std::uint64_t>> slow_starts_;  // (deadline, consumer id)

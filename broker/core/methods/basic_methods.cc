@@ -375,8 +375,9 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
         return !queue.is_first_committed() ||
                dispatcher_.awaits_attempt(queue, method.no_ack ? nullptr : &channel.gets);
     };
-    const bool closed = !held_back && (!dispatcher_.may_deliver(queue) ||
-                                       (queue.order.has_first() && awaits_commit()));
+    const bool closed =
+        !held_back && (!dispatcher_.may_deliver(queue) || consumers_.awaits_journal(queue) ||
+                       (queue.order.has_first() && awaits_commit()));
     if (closed) {
         sessions_.park(channel, perform_again(channel, method), ParkReason::queue);
         dispatcher_.open(queue);

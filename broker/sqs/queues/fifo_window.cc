@@ -14,7 +14,7 @@ namespace {
 constexpr Milliseconds kRestAfter{10'000};
 /// A message that arrives behind a full window is not announced, so waiting clients poll for it.
 constexpr Milliseconds kSearchInterval{50};
-/// Fewer than kUnackedFree bodies of this size stay below a consumer's share of any usual limit.
+/// Fewer than kUnackedFree bodies of this size stay below a queue's share of any usual limit.
 constexpr std::size_t kLargeBodyBytes = 16 * 1024;
 
 }  // namespace

@@ -23,6 +23,7 @@ leveret_test(core_behaviour_test
         definitions/shared_topology_test.cc
         definitions/unchanged_topology_test.cc
         delivery/attempts_test.cc
+        delivery/body_memory_test.cc
         delivery/behaviour_paging_test.cc
         delivery/damaged_queue_test.cc
         delivery/dead_letter_test.cc
