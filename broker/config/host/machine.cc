@@ -46,15 +46,19 @@ std::optional<std::uint64_t> number_in(std::string_view text) {
     return value;
 }
 
-/// "NAME:   123 kB" of /proc/meminfo and /proc/self/status, in bytes.
-std::optional<std::uint64_t> kilobyte_line(std::string_view text, std::string_view name) {
+/// Returns the number in the line that begins with `name`.
+std::optional<std::uint64_t> number_of_line(std::string_view text, std::string_view name) {
     for (std::size_t at = text.find(name); at != std::string_view::npos;
          at = text.find(name, at + 1)) {
         if (at != 0 && text[at - 1] != '\n') continue;
-        const std::optional<std::uint64_t> value = number_in(text.substr(at + name.size()));
-        return value ? std::optional{*value * 1024} : std::nullopt;
+        return number_in(text.substr(at + name.size()));
     }
     return std::nullopt;
+}
+
+/// "NAME:   123 kB" of /proc/meminfo and /proc/self/status, in bytes.
+std::optional<std::uint64_t> kilobyte_line(std::string_view text, std::string_view name) {
+    return number_of_line(text, name).transform([](std::uint64_t value) { return value * 1024; });
 }
 
 /// Where this process's cgroup is: in the unified hierarchy ("0::PATH"), or in that of a v1 controller ("4:memory:PATH").
@@ -174,10 +178,15 @@ std::uint64_t memory_available_bytes(const fs::path& root) {
     if (const auto path = cgroup_path(groups, ""))
         limit =
             smallest(under(root, "/sys/fs/cgroup"), *path, {"memory.max", "memory.high"}, limit);
-    if (const auto path = cgroup_path(groups, "memory"))
-        limit =
-            smallest(under(root, "/sys/fs/cgroup/memory"), *path, {"memory.limit_in_bytes"}, limit);
-    return limit;
+    const auto path = cgroup_path(groups, "memory");
+    if (!path) return limit;
+    const fs::path mount = under(root, "/sys/fs/cgroup/memory");
+    // A container does not see the directories of its parents, but this line has their limits.
+    each_directory(mount, *path, [&](const fs::path& directory) {
+        const std::string text = text_of(directory / "memory.stat");
+        limit = std::min(limit, number_of_line(text, "hierarchical_memory_limit ").value_or(limit));
+    });
+    return smallest(mount, *path, {"memory.limit_in_bytes"}, limit);
 }
 
 std::uint64_t anonymous_memory_bytes(const fs::path& root) {

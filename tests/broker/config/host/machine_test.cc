@@ -57,6 +57,13 @@ TEST_F(MachineRoot, MemoryOfCgroupOne) {
     EXPECT_EQ(megabytes(), 128u);
 }
 
+TEST_F(MachineRoot, AContainerSeesTheLimitOfItsParentInTheStatistics) {
+    write("/proc/self/cgroup", "4:memory:/ecs/task/container\n");
+    write("/sys/fs/cgroup/memory/memory.limit_in_bytes", "9223372036854771712\n");
+    write("/sys/fs/cgroup/memory/memory.stat", "rss 0\nhierarchical_memory_limit 268435456\n");
+    EXPECT_EQ(megabytes(), 256u);
+}
+
 TEST_F(MachineRoot, AContainerSeesItsLimitAtTheMount) {
     write("/proc/self/cgroup", "4:memory:/docker/abc\n");
     write("/sys/fs/cgroup/memory/memory.limit_in_bytes", "536870912\n");
