@@ -311,6 +311,18 @@ Finding examine_open_files() {
     return {FindingKind::warning, text + ": raise ulimit -n, or LimitNOFILE= of systemd"};
 }
 
+void examine_message_size(const Config& config, std::vector<Finding>& findings) {
+    const auto setting = std::ranges::find(config.settings, "max_message_size", &Setting::key);
+    const bool is_default = setting == config.settings.end() || setting->source == "default";
+    if (!is_default || config.max_message_size >= config.compatibility.max_message_size) return;
+    findings.push_back(
+        {FindingKind::warning,
+         fmt::format(
+             "messages above {} bytes are rejected, which is a sixteenth of the memory. If clients "
+             "send larger ones, add memory or set max_message_size",
+             config.max_message_size)});
+}
+
 /// A line about one user leaves the others as they are, which its author may not expect.
 void examine_loopback_users(const Config& config, std::vector<Finding>& findings) {
     const auto lines = std::ranges::count_if(
@@ -382,6 +394,7 @@ std::vector<Finding> examine(const Config& config, bool isolated) {
     if (runs) examine_running_definitions(config, findings);
     for (std::string& warning : examine_access(config, is_upgrade))
         findings.push_back({FindingKind::warning, std::move(warning)});
+    examine_message_size(config, findings);
     findings.push_back(examine_clock(config));
     findings.push_back(examine_open_files());
     return findings;

@@ -40,6 +40,7 @@ ApiOptions api_options(const Config& config, const PasswordRule& passwords) {
     options.cluster_tags = config.cluster_tags;
     options.node_tags = config.node_tags;
     options.effective_config = format_settings(config, false);
+    options.max_message_size = config.max_message_size;
     options.target_cluster_size = config.target_cluster_size;
     options.connections_max = config.rules.limits.connections;
     return options;

@@ -111,14 +111,22 @@ bool offers_anonymous_login(const Draft& draft) {
                                     : draft.mechanisms.contains("ANONYMOUS");
 }
 
-std::vector<Assignment> dependent_defaults(const Config& config) {
+std::vector<Assignment> dependent_defaults(const Draft& draft) {
+    const Config& config = draft.config;
     const Compatibility& row = config.compatibility;
+    // A message can be in memory several times at once: as it arrives, is read, and is copied.
+    constexpr std::uint64_t kMessagesInMemory = 16;
+    constexpr std::uint64_t kMebibyte = std::uint64_t{1} << 20;
+    const std::uint64_t memory =
+        draft.memory_override != 0 ? draft.memory_override : config.memory_total_bytes;
+    const std::uint64_t message_bytes = std::clamp<std::uint64_t>(
+        memory / kMessagesInMemory / kMebibyte * kMebibyte, kMebibyte, row.max_message_size);
     const auto of = [](const char* key, const auto& value) {
         return Assignment{key, fmt::format("{}", value), "default", Level::fallback};
     };
     return {
         of("server.version", row.version),
-        of("max_message_size", row.max_message_size),
+        of("max_message_size", message_bytes),
         of("consumer_timeout", row.consumer_timeout_ms),
         of("event_exchange.vhost", config.default_user.vhost)};
 }

@@ -174,7 +174,7 @@ void add_port_key_rules(std::vector<KeyRule>& out);
 /// Returns the keys that choose between the behaviours of RabbitMQ's versions.
 [[nodiscard]] std::span<const KeyRule> compatibility_key_rules();
 /// Returns the defaults that depend on other keys, such as rabbitmq_compatibility.
-[[nodiscard]] std::vector<Assignment> dependent_defaults(const Config& config);
+[[nodiscard]] std::vector<Assignment> dependent_defaults(const Draft& draft);
 
 /// Returns whether clients are offered the mechanism ANONYMOUS.
 [[nodiscard]] bool offers_anonymous_login(const Draft& draft);

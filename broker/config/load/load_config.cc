@@ -137,7 +137,7 @@ private:
             LVT_TRY(decrypt(one));
             LVT_TRY((one.is_replaced ? unused : *this).assign(one));
         }
-        for (const Assignment& one : dependent_defaults(config()))
+        for (const Assignment& one : dependent_defaults(draft_))
             if (!settings_.contains(one.key)) LVT_TRY(assign(one));
         return check_idle_versions();
     }

@@ -76,6 +76,7 @@ struct ApiOptions {
     std::string version;
     std::string data_dir;
     std::vector<std::string> config_files;
+    std::uint64_t max_message_size = UINT64_MAX;
     /// What new passwords must be like.
     PasswordRule passwords;
     /// Nobody logs in with a password: only the owner is let in.

@@ -132,6 +132,11 @@ bool is_impersonator(const Visitor& visitor) {
 bool add_message(const CallPtr& call, AmqpJob& job) {
     const auto payload = payload_of(call);
     if (!payload) return false;
+    if (const std::uint64_t most = call->api.options.max_message_size; payload->size() > most) {
+        call->bad_request(fmt::format(
+            "message size {} is larger than configured max size {}", payload->size(), most));
+        return false;
+    }
     const json::value& given = call->body.at("properties");
     const auto properties = properties_of(given.is_object() ? given.get_object() : json::object());
     Bytes routing_key = call->text_field("routing_key").value_or("");

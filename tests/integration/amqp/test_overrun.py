@@ -112,7 +112,7 @@ class Backlog(CtlCase):
 
 @needs_own_broker
 class HalfBodies(CtlCase):
-    settings = ("total_memory_available_override_value=64MiB",)
+    settings = ("total_memory_available_override_value=64MiB", "max_message_size=32MiB")
 
     def test_bodies_that_do_not_get_whole_do_not_fill_memory(self):
         size, sent, clients = 32 << 20, 0, []

@@ -181,6 +181,12 @@ class DoctorTest(unittest.TestCase):
         self.assertEqual(0, code)
         self.assertIn("warning  1024 files and connections may be open", said)
 
+    def test_little_memory_lowers_the_message_size(self):
+        memory = ("--set", "total_memory_available_override_value=512MiB")
+        warning = "warning  messages above 33554432 bytes are rejected"
+        self.assertIn(warning, self.findings(0, *memory)[1])
+        self.assertNotIn(warning, self.findings(0, *memory, "--set", "max_message_size=32MiB")[1])
+
     def test_guest_stays_local_beside_another_loopback_user(self):
         code, said = self.findings(0, "--set", "loopback_users.owner=true")
         self.assertEqual(0, code)

@@ -16,7 +16,6 @@ TEST_F(LoadConfig, DefaultsAreRabbitMqs) {
     EXPECT_EQ(config.heartbeat_s, 60);
     EXPECT_EQ(config.frame_max, 131072u);
     EXPECT_EQ(config.channel_max, 2047);
-    EXPECT_EQ(config.max_message_size, 134217728u);
     EXPECT_EQ(config.handshake_timeout, Milliseconds{10000});
     EXPECT_EQ(config.memory_limit_bytes, 400'000'000u);
     EXPECT_EQ(config.disk_free_limit_bytes, 50'000'000u);
@@ -24,6 +23,13 @@ TEST_F(LoadConfig, DefaultsAreRabbitMqs) {
     EXPECT_EQ(config.server.product, "RabbitMQ");
     EXPECT_EQ(config.server.cluster_name, "rabbit@h");
     EXPECT_TRUE(config.warnings.empty());
+}
+
+TEST_F(LoadConfig, TheDefaultMessageSizeFollowsTheMemory) {
+    sources_.machine.memory_bytes = std::uint64_t{512} << 20;
+    EXPECT_EQ(load().max_message_size, 32u << 20);
+    sources_.machine.memory_bytes = std::uint64_t{8} << 30;
+    EXPECT_EQ(load().max_message_size, 128u << 20);
 }
 
 TEST_F(LoadConfig, BettermentsAreOnByDefault) {
