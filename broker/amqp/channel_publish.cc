@@ -53,9 +53,11 @@ AmqpResult<void> Channel::on_content_header(const amqp::AssemblyStep& step) {
             ShortView::asserted(method.routing_key),
             properties,
             *scan};
+        const std::uint64_t first_bytes =
+            session_.bodies.is_short() ? BodyShare::kFreeBytes : MessageBuilder::kFirstBodyBytes;
         checked =
             build_checked(session_.sender(), head, step.body_size, [&](const MessageParts& parts) {
-                builder_ = MessageBuilder(session_.pool, parts);
+                builder_ = MessageBuilder(session_.pool, parts, first_bytes);
             });
     }
     if (checked.has_error()) refusal_ = std::make_unique<AmqpError>(std::move(checked).error());

@@ -413,11 +413,6 @@ void Connection::on_tick() {
 }
 
 void Connection::flush() {
-    if (session_.bodies.expelled() && state_ == State::running) [[unlikely]] {
-        fail(AmqpError{
-            ReplyCode::resource_error,
-            "low on memory, and the rest of a body does not come while others wait"});
-    }
     // Not while the client leaves much unread: then acks wait and merge.
     if (session_.output.size() < 2 * kOutputAheadBytes) flush_confirms();
     encode_pending();

@@ -131,7 +131,7 @@ private:
     void flush_confirms();
     void encode_pending();
     void count_answers(std::size_t size_before);
-    bool has_unacked() const;
+    bool has_unacked() const override;
 
     void send(const amqp::Method& method) { session_.send(0, method); }
     void send_close_ok() { session_.send(0, amqp::ConnectionCloseOk{}); }

@@ -136,7 +136,10 @@ void Connection::on_start_ok(amqp::ConnectionStartOk&& method) {
         credentials = parse_credentials(method.mechanism, method.response);
     client_properties_ = std::move(method.client_properties);
     session_.capabilities = capabilities_of(client_properties_);
-    if (direct && client_properties_.find(kLiftsSizeLimit)) session_.max_message_size = UINT64_MAX;
+    if (direct && client_properties_.find(kLiftsSizeLimit)) {
+        session_.max_message_size = UINT64_MAX;
+        session_.bodies.lift_limit();
+    }
     mechanism_ = std::move(method.mechanism);
     if (credentials.has_error()) {
         const AmqpError& error = credentials.error();

@@ -93,7 +93,6 @@ void Application::make_watch() {
     ResourceWatch::Hooks hooks;
     hooks.anyone_connected = [this] { return node_.clients.connection_count() > 0; };
     hooks.on_alarm = [this](AlarmState alarm) {
-        node_.clients.bodies().set_alarm(alarm.memory);
         if (node_.member) return node_.member->report_alarm(alarm);
         node_.thread->call([alarm](Core& core, Time now) { core.on_alarm(alarm, now); });
     };
@@ -103,12 +102,13 @@ void Application::make_watch() {
         if (const Milliseconds before = std::exchange(origin, now.wall - now.monotonic);
             std::chrono::abs(origin - before) > MessageClock::kTolerance)
             node_.thread->call([](Core&, Time) {});
-        node_.clients.bodies().look();
+        node_.clients.bodies().on_second();
         if (node_.member) return node_.member->check_storage();
         if (node_.storage_watch) node_.storage_watch->check(node_.clock.now().monotonic);
     };
     hooks.before_check = [this] { node_.core->free_sparse_chunks(); };
     hooks.check_space = [this](std::uint64_t wanted_bytes) { return check_space(wanted_bytes); };
+    hooks.unadmitted_bytes = [this] { return node_.clients.bodies().unadmitted_bytes(); };
     hooks.on_memory_short = [this](std::uint64_t excess_bytes, bool persists) {
         node_.thread->call([excess_bytes, persists](Core& core, Time now) {
             core.relieve_memory(excess_bytes, persists, now);
@@ -121,7 +121,7 @@ void Application::make_watch() {
     if (node_.options.is_embedded) {
         hooks.own_bytes = [this] {
             return node_.core->memory_bytes() + (node_.store ? node_.store->memory_bytes() : 0) +
-                   node_.clients.bodies().bytes() + node_.http_memory->used_bytes();
+                   node_.clients.bodies().unadmitted_bytes() + node_.http_memory->used_bytes();
         };
     }
     WatchLimits limits{

@@ -4,7 +4,6 @@
 #include "storage/posix_fs.h"
 
 #include <algorithm>
-#include <limits>
 
 namespace lvt::broker {
 
@@ -38,9 +37,9 @@ Budgets budgets_of(const Config& config, std::uint64_t volume_bytes) {
         budgets.pinned_bytes_max = pinned_bytes_max(config.memory_limit_bytes, budgets.store)
                                        .value_or(config.memory_total_bytes / 4);
     }
-    budgets.body_bytes_max = config.memory_limit_bytes > 0
-                                 ? config.memory_limit_bytes / 4
-                                 : std::numeric_limits<std::uint64_t>::max();
+    budgets.body_bytes_max = std::max(memory / 4, 4 * kMegabyte);
+    // A low watermark is meant to block publishers, and must not stop consumers.
+    budgets.message_bytes_max = std::max(memory / 4 * 3, config.memory_total_bytes / 10 * 3);
     // Publishers are blocked at the limit; HTTP must fit in what is left then.
     const std::uint64_t total = std::max(
         config.memory_limit_bytes,

@@ -10,7 +10,7 @@ namespace lvt::broker {
 struct Budgets {
     /// `dir` is the data directory.
     storage::StoreOptions store;
-    /// Of bodies that have come in part, over all connections. Bytes.
+    /// This is the limit of the BodyCredit.
     std::uint64_t body_bytes_max = 0;
     /// Of all that clients of HTTP cause: bodies, what is parsed of them, answers. Bytes.
     std::uint64_t http_bytes_max = 0;
@@ -24,6 +24,8 @@ struct Budgets {
     std::uint64_t resident_bytes_max = 0;
     /// What clients may have in hand; 0 = no limit.
     std::uint64_t unacked_bytes_max = 0;
+    /// Large messages are read from disk while all in memory take less; 0 = no limit.
+    std::uint64_t message_bytes_max = 0;
     /// See pinned_bytes_max().
     std::uint64_t pinned_bytes_max = 0;
     /// Handed to the store and not yet durable.

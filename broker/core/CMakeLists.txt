@@ -148,6 +148,7 @@ leveret_library(leveret_core CORE_HEADERS
         admin/spare_memory.cc
         definitions/definition_room.cc
         context/session_events.cc
+        delivery/read_gate.cc
         core_invariants.cc
         core_listing.cc
         core_observation.cc

@@ -120,6 +120,11 @@ const std::set<Bytes>& Core::loopback_users() const { return state_->loopback_us
 CoreStatus Core::status() const { return state_->status(); }
 
 std::uint64_t Core::memory_bytes() const { return state_->memory_bytes(); }
+const MessageGauge& Core::message_gauge() const { return state_->context().message_bytes; }
+Core::IncomingBytes Core::incoming_bytes() const {
+    const CoreContext& core = state_->context();
+    return {core.deferred_bytes, core.commits.unsynced_bytes()};
+}
 std::vector<QueueListing> Core::list_queues(ByteView vhost) const {
     return state_->list_queues(vhost);
 }
@@ -320,6 +325,7 @@ TurnOutput& CoreState::end_turn(Time now) {
             leader_wait_.resume_closes();
         }
         dispatcher_.run_all();
+        if (std::exchange(core_.has_blocked_worker, false)) flow_control_.release_if_any();
         dead_letters_.wake_waiting();
         if (!transactions_.is_under_way() &&
             (snapshot_wanted_ || core_.commits.due(core_.now.monotonic, core_.topology)))
@@ -342,6 +348,7 @@ TurnOutput& CoreState::end_turn(Time now) {
         client_limits_.send_counts_to_peers();
         peers_.end_turn();
     }
+    read_gate_.end_turn();
     return core_.output;
 }
 
@@ -370,6 +377,7 @@ std::optional<Milliseconds> CoreState::next_deadline() const {
     consider(consumers_.next_slow_start());
     consider(queue_limits_.next_timer());
     consider(paging_.next_page_out());
+    consider(read_gate_.next_deadline());
     consider(flow_control_.next_deadline());
     consider(sampler_.next());
     consider(logins_.next_deadline());

@@ -177,6 +177,14 @@ public:
     /// Returns the sum of the memory that the core's budgets count: messages, definitions, clients,
     /// commits and the shards' logs. A message that two of them hold counts twice.
     std::uint64_t memory_bytes() const;
+    /// The pools of lanes and of reads from disk must count in this gauge. Any thread may call it.
+    const MessageGauge& message_gauge() const;
+    struct IncomingBytes {
+        /// These publishes wait in their channels.
+        std::uint64_t deferred = 0;
+        std::uint64_t unsynced = 0;
+    };
+    IncomingBytes incoming_bytes() const;
     /// message_stats, queue totals and churn of the whole broker. O(virtual hosts).
     BrokerReading stats() const;
     ObjectTotals object_totals() const;

@@ -23,6 +23,7 @@
 #include "broker/core/context/client_limits.h"
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
+#include "broker/core/delivery/read_gate.h"
 #include "broker/core/delivery/settlement.h"
 #include "broker/core/failover/consumer_takeover.h"
 #include "broker/core/failover/replication_events.h"
@@ -91,10 +92,12 @@ public:
     void on_retired(storage::Lsn /*last*/) { paging_.reclaim_when_empty(); }
     void on_read(LoadedBatch batch, Time now) {
         core_.now = now;
+        read_gate_.on_read(batch);
         if (!catch_up_.on_read(batch)) arrived_from_disk(paging_.on_read(std::move(batch)));
     }
     void on_page(LoadedPage page, Time now) {
         core_.now = now;
+        read_gate_.on_page(page);
         for (Queue* const queue : paging_.on_page(page)) arrived_from_disk(queue);
     }
     void on_pages_settled(std::uint64_t bytes) { paging_.on_pages_settled(bytes); }
@@ -106,7 +109,6 @@ public:
     void relieve_memory(std::uint64_t excess_bytes, bool persists, Time now) {
         core_.now = now;
         release_spare_memory(core_.topology, sessions_);
-        flow_control_.on_memory_short(excess_bytes);
         if (persists) transaction_buffer_.relieve_alarm(excess_bytes);
     }
     void set_refuses_clients(bool refuses, Time now) {
@@ -261,6 +263,7 @@ private:
     FlowControl flow_control_{core_, sessions_, peers_};
 
     Paging paging_{core_};
+    ReadGate read_gate_{core_};
     Consumers consumers_{core_};
     Enqueuer enqueuer_{core_, dispatcher_};
     DeadLetters dead_letters_{core_, enqueuer_, mover_};

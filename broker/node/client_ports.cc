@@ -114,11 +114,12 @@ void ClientPorts::close_port(const std::string& id) {
 
 void ClientPorts::make_lanes() {
     const Config& config = node_.config;
-    const std::uint64_t total = node_.budgets.body_bytes_max;
-    bodies_ = std::make_unique<BodyBudget>(total, std::max(total, config.max_message_size), [this] {
-        for (const auto& lane : lanes_) lane->look_again();
-    });
+    bodies_ =
+        std::make_unique<BodyCredit>(node_.budgets.body_bytes_max, config.max_message_size, [this] {
+            for (const auto& lane : lanes_) lane->look_again();
+        });
     session_options_.bodies = bodies_.get();
+    node_.thread->set_body_credit(*bodies_);
     for (unsigned i = 0; i < std::max(1u, config.io_threads); ++i) {
         LaneOptions options;
         options.index = static_cast<LaneIndex>(i);

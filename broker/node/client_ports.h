@@ -7,7 +7,7 @@
 #include "broker/net/lanes/lane.h"
 #include "broker/node/filtered_log.h"
 #include "broker/node/node_parts.h"
-#include "broker/session/body_budget.h"
+#include "broker/session/body_credit.h"
 
 #include <atomic>
 #include <functional>
@@ -97,7 +97,7 @@ public:
     /// Returns AMQP's listeners in the order of the configuration, those without TLS first.
     const std::vector<std::shared_ptr<Listener>>& amqp_listeners() const { return amqp_listeners_; }
     const std::vector<std::unique_ptr<Lane>>& lanes() const { return lanes_; }
-    BodyBudget& bodies() { return *bodies_; }
+    BodyCredit& bodies() { return *bodies_; }
 
 private:
     struct Port {
@@ -120,7 +120,7 @@ private:
     LogLimit refusals_;
     SessionOptions session_options_;
     AdmissionControl admission_;
-    std::unique_ptr<BodyBudget> bodies_;
+    std::unique_ptr<BodyCredit> bodies_;
     std::vector<std::unique_ptr<Lane>> lanes_;
     std::size_t next_lane_ = 0;
     std::atomic<std::uint16_t> last_own_port_{0};

@@ -55,6 +55,7 @@ CoreOptions core_options(
     options.resident_bytes_max = budgets.resident_bytes_max;
     options.unsynced_bytes_max = budgets.unsynced_bytes_max;
     options.unacked_bytes_max = budgets.unacked_bytes_max;
+    options.message_bytes_max = budgets.message_bytes_max;
     options.pinned_bytes_max = budgets.pinned_bytes_max;
     options.replicate = config.replicate;
     options.leader_locator =

@@ -25,7 +25,6 @@ constexpr std::uint64_t kUnwatchedMax = 256 * 1024 * 1024;
 constexpr std::uint64_t kTrimFrom = 24 * 1024 * 1024;
 constexpr std::uint64_t kTrimWorth = 4 * 1024 * 1024;
 constexpr Milliseconds kTrimPauseMin{2'000};
-constexpr std::uint64_t kSparingLimitMin = 24 * 1024 * 1024;
 constexpr Milliseconds kTrimPauseMax{60'000};
 /// An embedded node is charged this much for its threads and buffers.
 constexpr std::uint64_t kIdleNodeBytes = std::uint64_t{2} << 20;
@@ -70,8 +69,7 @@ void ResourceWatch::check() {
     AlarmState alarm;
     alarm.disk = disk_is_short();
     alarm.memory = memory_is_short();
-    alarm.spares_small = alarm.memory && spares_small();
-    alarm.spares_links = alarm.memory && spares_links();
+    alarm.spares_workers = alarm.memory && memory_used_bytes() < limits_.memory_bytes / 2 * 3;
     report(alarm);
     schedule();
 }
@@ -126,14 +124,16 @@ void ResourceWatch::count_own_memory() {
 
 bool ResourceWatch::memory_is_short() {
     std::uint64_t used = limits_.memory_bytes == 0 ? 0 : memory_used_bytes();
-    if (used > limits_.memory_bytes && !hooks_.own_bytes) {
+    // An alarm that counted this memory would block the publishes that end it.
+    const std::uint64_t limit =
+        limits_.memory_bytes == 0 ? 0 : limits_.memory_bytes + waiting_bytes();
+    if (used > limit && !hooks_.own_bytes) {
         // Freed memory that the allocator keeps is not short.
         ::malloc_trim(0);
         used = memory_used_bytes();
     }
-    const std::uint64_t limit = limits_.memory_bytes;
     memory_left_bytes_ = limit == 0 ? kUnwatchedMax * 4 : limit - std::min(limit, used);
-    return limits_.memory_bytes != 0 && used > limits_.memory_bytes;
+    return used > limit;
 }
 
 void ResourceWatch::ask_for_relief() {
@@ -143,17 +143,9 @@ void ResourceWatch::ask_for_relief() {
     hooks_.on_memory_short(used - limits_.memory_bytes, persists);
 }
 
-/// Not where a limit of next to nothing asks for an alarm.
-bool ResourceWatch::spares_small() const {
-    const std::uint64_t limit = limits_.memory_bytes;
-    return (hooks_.own_bytes || limit >= kSparingLimitMin) &&
-           memory_used_bytes() < limit + limit / 2;
-}
-
-bool ResourceWatch::spares_links() const {
-    const std::uint64_t links = hooks_.link_bytes ? hooks_.link_bytes() : 0;
-    return links > 0 && limits_.memory_bytes >= kSparingLimitMin &&
-           memory_used_bytes() <= limits_.memory_bytes + links;
+std::uint64_t ResourceWatch::waiting_bytes() const {
+    return (hooks_.unadmitted_bytes ? hooks_.unadmitted_bytes() : 0) +
+           (hooks_.link_bytes ? hooks_.link_bytes() : 0);
 }
 
 std::optional<std::uint64_t> ResourceWatch::measure_disk(std::uint64_t wanted_bytes) const {

@@ -50,6 +50,8 @@ public:
         std::function<void()> before_check = nullptr;
         /// Returns the disk space that waiting links use; may be empty.
         std::function<std::uint64_t()> spilled_bytes = nullptr;
+        /// Returns BodyCredit::unadmitted_bytes(); may be empty.
+        std::function<std::uint64_t()> unadmitted_bytes = nullptr;
     };
 
     ResourceWatch(
@@ -67,7 +69,7 @@ public:
         hooks_.spilled_bytes = std::move(get);
     }
     AlarmState alarm() const { return alarm_; }
-    /// Returns the memory that the alarm counts. Any thread may call it.
+    /// Returns the memory that the node uses. Any thread may call it.
     std::uint64_t memory_used_bytes() const;
     std::uint64_t memory_limit_bytes() const { return limits_.memory_bytes; }
     std::uint64_t disk_free_limit_bytes() const { return limits_.disk_free_bytes; }
@@ -97,8 +99,8 @@ private:
     void schedule();
     std::optional<std::uint64_t> measure_disk(std::uint64_t wanted_bytes) const;
     bool disk_is_short();
-    bool spares_small() const;
-    bool spares_links() const;
+    /// Returns the memory that only publishes can free, and that has limits of its own.
+    std::uint64_t waiting_bytes() const;
     void report(AlarmState now_on);
 
     WatchLimits limits_;

@@ -3,7 +3,7 @@ leveret_library(leveret_session
     SOURCES
         amqp_call.cc
         amqp_caller.cc
-        body_budget.cc
+        body_credit.cc
         core_client.cc
         core_session.cc
         output_buffer.cc

@@ -67,6 +67,8 @@ public:
 
     /// If it is not empty, the lane reads into it, and passes that part to on_bytes() by itself.
     virtual BodySpace body_space() { return {}; }
+    /// Takes memory for the next read. Returns how many bytes that may have, which can be 0.
+    virtual std::size_t reserve_input(std::size_t wanted) { return wanted; }
     /// Receives the input in pieces of any size. The view is valid only during the call.
     virtual void on_bytes(ByteView input, Time now) = 0;
     /// Applies the first effect, which is for this session, and any number of the following ones

@@ -16,7 +16,7 @@
 
 namespace lvt::broker {
 
-class BodyBudget;
+class BodyCredit;
 struct SessionId;
 
 /// The same for all connections of a lane, whatever their protocol; must outlive them.
@@ -51,7 +51,7 @@ struct SessionOptions {
     /// Octets of a body; a larger one costs the channel (406).
     std::uint64_t max_message_size = 134'217'728;
     /// Shared by the connections of all lanes; null = no limit.
-    BodyBudget* bodies = nullptr;
+    BodyCredit* bodies = nullptr;
 
     /// Tells the test kit why the lane closes a channel, or the connection if the number is 0. It is
     /// empty without the kit.

@@ -37,6 +37,11 @@ void SocketContext::answer(ByteView bytes) {
     if (!bytes.empty()) output.append(bytes);
 }
 
+std::size_t SocketSession::reserve_input(std::size_t wanted) {
+    if (discards_input()) return wanted;
+    return socket_.bodies.reserve(wanted, [this] { return has_unacked(); });
+}
+
 void SocketSession::on_bytes(ByteView input, Time now) {
     socket_.now = now;
     ConnectionStats::add(socket_.stats->recv_oct, input.size());
@@ -79,11 +84,25 @@ bool SocketSession::skip_delivery(const Deliver& delivery) {
 
 void SocketSession::end_of_turn(Time now) {
     socket_.now = now;
+    socket_.bodies.settle();
+    if (socket_.bodies.has_credit()) close_if_stalled();
     flush();
     socket_.stats->send_pend.store(socket_.output.size(), std::memory_order_relaxed);
     // A protocol closes the session itself if it has unsent deliveries to report.
     if (socket_.core.is_active() && has_ended()) socket_.core.close({});
     socket_.core.end_of_turn();
+}
+
+void SocketSession::close_if_stalled() {
+    const CoreClient& core = socket_.core;
+    if (!core.is_active() ||
+        !socket_.bodies.must_close(wants_read() && core.blocked_reason().empty()))
+        return;
+    close_with(
+        ChannelId(0),
+        {amqp::ReplyCode::resource_error,
+         "low on memory, and a body or a transaction is not completed"});
+    socket_.bodies.settle();
 }
 
 void SocketSession::on_timer(Time now) {
@@ -115,9 +134,8 @@ void SocketSession::consume_output(std::size_t size, Time now) {
 bool SocketSession::wants_read() {
     if (socket_.unread_answers > socket_.unread_answers_max) return false;
     if (discards_input()) return true;
-    // Links have a budget of their own, and must finish a body to free its memory.
     return accepts_input() && !socket_.core.is_throttled() &&
-           (socket_.peer.owner || socket_.bodies.may_read());
+           socket_.bodies.can_read([this] { return has_unacked(); });
 }
 
 std::optional<Milliseconds> SocketSession::next_deadline() const {

@@ -3,11 +3,12 @@
 //
 // - The login has the peer's address, and ends with SessionOptions::handshake_timeout.
 // - No input is read while the core throttles the session, or the client leaves answers unread.
+// - Input is read only with credit for its memory (BodyCredit).
 // - The core learns which deliveries have left, so that it sends more.
 // - The session ends in the core however the protocol ends, and is done only after that.
 #pragma once
 
-#include "broker/session/body_budget.h"
+#include "broker/session/body_credit.h"
 #include "broker/session/core_client.h"
 #include "broker/session/protocol_session.h"
 
@@ -57,6 +58,7 @@ struct SocketContext {
 
 class SocketSession : public ProtocolSession {
 public:
+    std::size_t reserve_input(std::size_t wanted) final;
     void on_bytes(ByteView input, Time now) final;
     std::size_t on_effects(std::span<LaneEffect> effects, Time now) final;
     void end_of_turn(Time now) final;
@@ -89,6 +91,8 @@ protected:
     /// Returns true if no input is kept any more. The socket is then read despite a throttle, so
     /// that the client's exit is noticed.
     virtual bool discards_input() const { return is_lingering(); }
+    /// Returns true if the client may have unacknowledged deliveries.
+    virtual bool has_unacked() const = 0;
     /// Returns true if the protocol has nothing more to do.
     virtual bool has_ended() const = 0;
 
@@ -103,6 +107,8 @@ protected:
     virtual bool skip(const Deliver& /*delivery*/) { return false; }
 
 private:
+    void close_if_stalled();
+
     SocketContext& socket_;
 };
 

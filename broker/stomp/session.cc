@@ -182,10 +182,6 @@ void Session::apply(const SessionClosed& closed) {
 // Output.
 
 void Session::flush() {
-    if (context_.bodies.expelled() && is_open()) {
-        const char* const text = "low on memory, and a body or a transaction is not completed";
-        close_with(ChannelId(0), {amqp::ReplyCode::resource_error, text});
-    }
     if (is_open()) context_.send_receipts();
     if (state_ == State::draining && context_.receipts.has_all_replies() &&
         context_.receipts.has_all_confirms()) {

@@ -50,6 +50,7 @@ private:
     void flush() override;
     void on_disconnect() override;
     bool accepts_input() const override;
+    bool has_unacked() const override { return subscriptions_.has_unacked(); }
     bool has_ended() const override { return state_ == State::ended; }
     void on_deadline() override;
     std::optional<Milliseconds> next_tick() const override;

@@ -45,6 +45,9 @@ public:
         if (inner_) --endpoint_->connections;
     }
 
+    std::size_t reserve_input(std::size_t wanted) override {
+        return inner_ && !is_closed_ ? inner_->reserve_input(wanted) : wanted;
+    }
     void on_bytes(ByteView input, Time now) override {
         if (handshake_) read_upgrade(input, now);
         // NOLINTNEXTLINE(*-member-init): the reader writes the bytes that it returns.

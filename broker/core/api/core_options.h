@@ -20,10 +20,8 @@ namespace lvt::broker {
 struct AlarmState {
     bool memory = false;
     bool disk = false;
-    /// Memory is not so short that a client may not put in as much as it takes out.
-    bool spares_small = false;
-    /// Memory would suffice without what shovels and federation links hold, so they may publish.
-    bool spares_links = false;
+    /// Despite the memory alarm, there is memory for the results of workers. See FlowControl.
+    bool spares_workers = false;
     /// The disk alarm blocks only this node's publishers, because a repair has filled the disk.
     bool disk_is_local = false;
 
@@ -99,6 +97,8 @@ struct CoreOptions {
     std::uint64_t resident_bytes_max = 32 * 1024 * 1024;
     /// What clients may have in hand, by what it takes of memory, before those with most get nothing more; 0 = no limit.
     std::uint64_t unacked_bytes_max = 0;
+    /// Large messages are read from disk while all in memory take less (see ReadGate); 0 = no limit.
+    std::uint64_t message_bytes_max = 0;
     /// This limits definitions, clients and transactions together (see PinnedMemory); 0 = no limit.
     std::uint64_t pinned_bytes_max = 0;
     /// This is the size of the data directory's volume, or 0.

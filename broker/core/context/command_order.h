@@ -16,6 +16,7 @@
 #pragma once
 
 #include "broker/core/api/command.h"
+#include "broker/core/queue/memory_share.h"
 #include "broker/core/queue/queue.h"
 
 #include <map>
@@ -131,8 +132,15 @@ private:
 struct DeferredCommand : LaneCommand {
     using LaneCommand::LaneCommand;
     DeferredCommand(LaneCommand command) : LaneCommand(std::move(command)) {}
+    /// Counts the message of a publish in `gauge`, which must outlive the command.
+    DeferredCommand(LaneCommand command, CommandOrder::Place its_place, std::uint64_t& gauge)
+        : LaneCommand(std::move(command)), place(std::move(its_place)) {
+        const auto* const publish = std::get_if<Publish>(static_cast<LaneCommand*>(this));
+        if (publish && publish->message) memory.add(gauge, publish->message->charge());
+    }
 
     CommandOrder::Place place;
+    MemoryShare memory;
 };
 
 }  // namespace lvt::broker

@@ -81,6 +81,11 @@ struct CoreContext {
     /// The broker is about to stop.
     bool stopping = false;
 
+    MessageGauge message_bytes = std::make_shared<MessageGauge::element_type>();
+    /// This counts the publishes that wait in their channels. It must outlive the channels.
+    std::uint64_t deferred_bytes = 0;
+    /// A blocked connection has got a delivery in this turn, so it may publish a result.
+    bool has_blocked_worker = false;
     /// This counts the bytes of unacknowledged messages. It must outlive the consumers.
     Credit all_unacked;
     BrokerStats stats;
@@ -129,7 +134,7 @@ struct CoreContext {
     /// This counts the work that clients cause in this turn.
     TurnWork client_work;
     /// The core allocates the messages that it creates from this pool.
-    MessagePool pool;
+    MessagePool pool{message_bytes};
     AlarmState own_alarm;
     /// This combines the alarms of all nodes of the cluster.
     AlarmState alarm;

@@ -17,8 +17,6 @@ constexpr Milliseconds kNackPause{250};
 constexpr ChannelId kLossByAlarm{0};
 /// The log names this many publishers per alarm, and only counts the rest.
 constexpr std::uint64_t kNamedMax = 20;
-/// During a memory alarm, a connection may publish this much more than it consumes.
-constexpr std::uint64_t kSparedBytes = 16 * 1024;
 /// This many ready messages keep consumers busy until a paced publisher is read again.
 constexpr std::uint64_t kCaughtUp = 256;
 /// Consumers that acknowledge fewer messages during a pause are slow.
@@ -26,34 +24,27 @@ constexpr std::uint64_t kFastAcks = 400;
 /// The time without pacing doubles after each pause with slow consumers, up to this many times.
 constexpr int kBackoffDoublingsMax = 7;
 
-/// The results of workers may take this much memory until their own consumers have got them.
-constexpr std::uint64_t kWorkerHeadroomBytes = std::uint64_t{1} << 20;
-
-std::uint64_t message_bytes(const CoreContext& core) {
-    return core.topology.resident_bytes() + core.all_unacked.used;
-}
-
 bool has_consumers(const SessionState& session) {
     return std::ranges::any_of(session.channels, [](const auto& one) {
         return !one.second->consumers.empty() || one.second->remote;
     });
 }
 
-/// Sums the messages of each consumer that holds only a few, and otherwise its oldest one.
-std::uint64_t bytes_in_work(const SessionState& session) {
-    std::uint64_t bytes = 0;
-    const auto add = [&bytes](const Unacked& one) {
-        if (one.entry.message) bytes += one.entry.message->charge();
-    };
+/// Returns the number of deliveries that the connection holds. Only a queue's node knows that
+/// exactly, so the consumer of another node's queue counts with all that it can hold.
+std::uint64_t jobs_of(const SessionState& session) {
+    std::uint64_t jobs = 0;
     for (const auto& [id, channel] : session.channels) {
-        if (channel->gets.count() > 0) add(*channel->gets.oldest());
-        for (const auto& consumer : channel->consumers) {
-            if (!consumer) continue;
-            const UnackedList& held = consumer->unacked;
-            held.count() <= kUnackedFree ? held.for_each(add) : add(*held.oldest());
-        }
+        jobs += channel->gets.count();
+        for (const auto& consumer : channel->consumers)
+            if (consumer) jobs += consumer->unacked.count();
+        if (!channel->remote) continue;
+        jobs += channel->remote->gets.size();
+        const std::uint64_t most = channel->prefetch > 0 ? channel->prefetch : UINT64_MAX;
+        for (const RemoteConsumer& consumer : channel->remote->consumers)
+            if (consumer.peer) jobs += std::min<std::uint64_t>(consumer.next, most);
     }
-    return bytes;
+    return jobs;
 }
 
 bool is_blocked(const ChannelState& channel) { return channel.parked == ParkReason::alarm; }
@@ -82,8 +73,6 @@ void FlowControl::set(SessionState& session, ThrottleReason reason, bool on) {
 void FlowControl::on_alarm(AlarmState alarm) {
     if (alarm == core_.own_alarm) return;
     core_.own_alarm = alarm;
-    spares_workers_ &= alarm.memory;
-    if (!alarm.memory) worker_ceiling_bytes_ = 0;
     for (const auto& [id, peer] : peers_.all()) send_alarm(*peer);
     refresh();
 }
@@ -92,13 +81,15 @@ void FlowControl::send_alarm(RemoteNode& peer) const {
     const AlarmState& own = core_.own_alarm;
     const std::uint64_t unreserved =
         own.disk_is_local ? DiskCredit::kAmpleBytes : core_.disk.reported_bytes();
-    tell(peer, PeerAlarm{own.memory, own.disk && !own.disk_is_local, unreserved});
+    tell(
+        peer,
+        PeerAlarm{own.memory, own.disk && !own.disk_is_local, unreserved, own.spares_workers});
 }
 
 bool FlowControl::take_alarm(RemoteNode& peer, const PeerItem& item) {
     const auto* const alarm = std::get_if<PeerAlarm>(&item);
     if (!alarm) return false;
-    peer.alarm = {alarm->memory, alarm->disk};
+    peer.alarm = {alarm->memory, alarm->disk, alarm->spares_workers};
     core_.disk.set_peer(peer.id, alarm->unreserved_bytes);
     refresh();
     release_if_any();
@@ -108,18 +99,15 @@ bool FlowControl::take_alarm(RemoteNode& peer, const PeerItem& item) {
 void FlowControl::refresh() {
     AlarmState alarm = core_.own_alarm;
     for (const auto& [id, peer] : peers_.all()) alarm.add(peer->alarm);
-    // Other nodes report only that they have an alarm, not whether it spares small publishers.
-    alarm.spares_small = core_.own_alarm.spares_small && alarm.memory == core_.own_alarm.memory;
-    for (const auto& [id, peer] : peers_.all()) {
-        alarm.spares_small &= !peer->alarm.memory;
-        alarm.spares_links &= !peer->alarm.memory;
-    }
+    const auto spares = [](const AlarmState& node) { return !node.memory || node.spares_workers; };
+    alarm.spares_workers = alarm.memory && spares(core_.own_alarm);
+    for (const auto& [id, peer] : peers_.all()) alarm.spares_workers &= spares(peer->alarm);
     if (alarm == core_.alarm) return;
     if (!core_.alarm.any()) {
         alarm_since_ = core_.now.monotonic;
         for (const auto& lane : sessions_.all()) {
             for (const auto& session : lane)
-                if (session) session->spared_bytes = 0;
+                if (session) session->result_bytes = jobs_of(*session) * session->job_bytes;
         }
     }
     const bool ends = !alarm.any() && core_.alarm.any();
@@ -134,46 +122,23 @@ void FlowControl::refresh() {
     if (any_) release();
 }
 
-void FlowControl::on_memory_short(std::uint64_t excess_bytes) {
-    const Credit& unacked = core_.all_unacked;
-    const bool workers_hold_alarm = !unacked.available() && excess_bytes <= unacked.used;
-    // Without a store, ready jobs hold the alarm until their workers have finished them. These get
-    // only their waiting publishes through, since a lasting exemption would admit producers too.
-    spares_workers_ =
-        workers_hold_alarm || (!core_.commits.enabled() && core_.own_alarm.spares_small);
-    if (spares_workers_ && !core_.commits.enabled() && worker_ceiling_bytes_ == 0)
-        worker_ceiling_bytes_ = message_bytes(core_) + kWorkerHeadroomBytes;
-    if (spares_workers_) release_if_any();
-    spares_workers_ = workers_hold_alarm;
+bool FlowControl::has_room_for_result(std::uint64_t bytes) const {
+    return (!core_.alarm.memory || core_.alarm.spares_workers) &&
+           core_.disk.fits(bytes, DiskUse::result);
 }
 
-/// Returns true if only the connection's publishes let it free the memory that has caused the alarm.
-/// A link, like a worker, acknowledges a message after it has published it or its result.
-bool FlowControl::is_exempt(const SessionState& session) const {
-    if (core_.alarm.disk) return false;
-    if (core_.alarm.spares_links && session.mechanism == kDirectMechanism) return true;
-    return (spares_workers_ || message_bytes(core_) < worker_ceiling_bytes_) &&
-           core_.own_alarm.memory && bytes_in_work(session) > 0;
-}
-
-/// A connection that consumes about as much as it publishes adds no memory, so it is not blocked.
-bool FlowControl::is_spared(SessionState& session, const Message& message) const {
-    if (is_exempt(session)) return true;
-    // The publishes before a waiting close are in memory, and were sent before the alarm began.
-    if (session.leaving_since && *session.leaving_since < alarm_since_) return true;
-    // While deliveries use up their share of the memory, only their workers can end the alarm.
-    const bool spares_small = core_.alarm.spares_small;
-    if (core_.alarm.disk || (!spares_small && core_.all_unacked.available())) return false;
-    session.spared_bytes += message.charge();
-    if (spares_small && session.spared_bytes <= kSparedBytes) return true;
-    // A worker acknowledges its job only after it has published the result.
-    const std::uint64_t held = bytes_in_work(session);
-    return held > 0 && session.spared_bytes <= kSparedBytes + held;
+bool FlowControl::admits_result(SessionState& session, const Message& message) const {
+    const std::uint64_t bytes = message.charge();
+    if (session.result_bytes == 0 || !has_room_for_result(bytes)) return false;
+    session.result_bytes -= std::min({bytes, session.job_bytes, session.result_bytes});
+    return true;
 }
 
 void FlowControl::hold_back(SessionState& session, const Message& message) {
-    if (!session.blocked &&
-        !(core_.alarm.any() ? is_spared(session, message) : core_.disk.fits(message.charge()))) {
+    // The publishes before a waiting close are in memory, and were sent before the alarm began.
+    const bool is_earlier = session.leaving_since && *session.leaving_since < alarm_since_;
+    if (!session.blocked && !(core_.alarm.any() ? is_earlier || admits_result(session, message)
+                                                : core_.disk.fits(message.charge()))) {
         session.blocked_bytes = message.charge();
         block(session);
     }
@@ -274,18 +239,17 @@ void FlowControl::release() {
     const bool disk_behind =
         core_.commits.unsynced_bytes() > core_.options.unsynced_bytes_max / 2 ||
         peers_.any_behind();
-    if (alarm && disk_behind && !core_.alarm.spares_links && !spares_workers_) return;
     any_ = false;
     std::vector<ChannelKey> released;
     for (auto& lane : sessions_.all()) {
         for (auto& session : lane) {
             if (!session || !(session->blocked || session->is_throttled(ThrottleReason::backlog)))
                 continue;
-            if (session->blocked &&
-                (alarm ? is_exempt(*session) : core_.disk.fits(session->blocked_bytes))) {
+            const std::uint64_t bytes = session->blocked_bytes;
+            if (session->blocked && (alarm ? session->result_bytes > 0 && has_room_for_result(bytes)
+                                           : core_.disk.fits(bytes))) {
                 session->blocked = false;
                 sessions_.order().end_loss(sender_of(*session, kLossByAlarm));
-                session->spared_bytes = 0;
                 core_.effects(session->lane).push_back(Blocked{session->id, {}});
                 set(*session, ThrottleReason::alarm, false);
                 for (const auto& [id, channel] : session->channels) {

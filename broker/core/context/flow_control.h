@@ -3,6 +3,10 @@
 // A connection is read again when the last of its reasons (ThrottleReason) has ended. Publishers
 // that an alarm blocks are also notified, named in the log, and nacked after a timeout.
 //
+// Workers: a worker's acks wait for its results, so blocking these would keep it from ending the
+// alarm. During any alarm, each delivery that a connection holds or gets lets it publish one result,
+// or several that are no larger together, while the room that is kept for results lasts.
+//
 // Pacing: a publisher of small messages outruns even the fastest consumer that acknowledges,
 // because it needs no round trips. The backlog then leaves the processor's caches, which slows the
 // consumer further. So the publisher pauses for a few milliseconds while fast consumers catch up.
@@ -13,6 +17,7 @@
 #include "broker/core/context/session_state.h"
 #include "broker/core/peer/peer_item.h"
 
+#include <algorithm>
 #include <optional>
 #include <vector>
 
@@ -20,6 +25,15 @@ namespace lvt::broker {
 
 class Peers;
 class Sessions;
+
+/// Must be called for each delivery to a client of this node.
+inline void count_job(CoreContext& core, SessionState& session, const Message& job) {
+    session.job_bytes = std::max<std::uint64_t>(session.job_bytes, job.charge());
+    if (!core.alarm.any()) [[likely]]
+        return;
+    session.result_bytes += session.job_bytes;
+    core.has_blocked_worker |= session.blocked;
+}
 
 class FlowControl {
 public:
@@ -38,8 +52,6 @@ public:
     /// an alarm on any node blocks publishers.
     void refresh();
 
-    /// The node uses this much more than its watermark. It is called at each check of an alarm.
-    void on_memory_short(std::uint64_t excess_bytes);
     /// Blocks or throttles the connection if necessary. It is called before a publish while
     /// CoreContext::is_short() holds.
     void hold_back(SessionState& session, const Message& message);
@@ -83,8 +95,9 @@ private:
     };
 
     void end_pauses();
-    bool is_exempt(const SessionState& session) const;
-    bool is_spared(SessionState& session, const Message& message) const;
+    bool has_room_for_result(std::uint64_t bytes) const;
+    /// Returns true, and charges the connection, if the message passes the alarm as a result.
+    bool admits_result(SessionState& session, const Message& message) const;
     void block(SessionState& session);
     void release();
     void nack_overdue(const ChannelKey& key);
@@ -94,10 +107,6 @@ private:
     Peers& peers_;
     /// The current alarm of this node or another one has begun at this monotonic time.
     Milliseconds alarm_since_{0};
-    /// At the last check, the unacknowledged messages alone kept this node's memory alarm on.
-    bool spares_workers_ = false;
-    /// In the alarm of a broker without a store, workers publish while messages take less than this.
-    std::uint64_t worker_ceiling_bytes_ = 0;
     bool any_ = false;
     /// The next check for overdue publishers is due at this time.
     std::optional<Milliseconds> next_nacks_;

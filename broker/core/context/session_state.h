@@ -247,8 +247,10 @@ struct SessionState : Principal {
     std::uint8_t throttle_reasons = 0;
     /// The queue that is behind, if one causes ThrottleReason::backlog.
     storage::QueueUid throttled_for;
-    /// Published while the memory alarm is on, less what it was given: octets. See is_spared().
-    std::uint64_t spared_bytes = 0;
+    /// This is the Message::charge() of the largest delivery so far.
+    std::uint64_t job_bytes = 0;
+    /// The connection may publish so much more during the current alarm. See FlowControl.
+    std::uint64_t result_bytes = 0;
     /// The connection's close has had to wait since this monotonic time, so its client takes no
     /// more deliveries.
     std::optional<Milliseconds> leaving_since;
@@ -266,9 +268,6 @@ struct SessionState : Principal {
 
     bool is_throttled(ThrottleReason reason) const {
         return (throttle_reasons & static_cast<std::uint8_t>(reason)) != 0;
-    }
-    void take_out(const Message& message) {
-        spared_bytes -= std::min<std::uint64_t>(spared_bytes, message.charge());
     }
     ChannelState* channel(ChannelId id) {
         if (last_channel && last_channel->id == id) return last_channel;

@@ -353,7 +353,7 @@ void Sessions::run_deferred(ChannelState& channel) {
 
 [[gnu::noinline]] void Sessions::defer(ChannelState& channel, LaneCommand command) {
     CommandOrder::Place place = order_.append(sender_of(channel), roles_of(channel, command));
-    channel.deferred.emplace_back(std::move(command)).place = std::move(place);
+    channel.deferred.emplace_back(std::move(command), std::move(place), core_.deferred_bytes);
 }
 
 void Sessions::resume_ordered() {
@@ -413,7 +413,7 @@ void Sessions::park(ChannelState& channel, LaneCommand command, ParkReason reaso
     channel.parked = reason;
     CommandOrder::Place place = order_.keep(sender_of(channel), roles_of(channel, command));
     if (reason == ParkReason::order) order_.hold(key_of(channel), place);
-    channel.deferred.emplace_front(std::move(command)).place = std::move(place);
+    channel.deferred.emplace_front(std::move(command), std::move(place), core_.deferred_bytes);
     if (reason != ParkReason::turn) return;
     await_turn(*channel.session);
     listener_.on_yield(*channel.session, true);

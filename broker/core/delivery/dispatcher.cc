@@ -1,5 +1,6 @@
 #include "broker/core/delivery/dispatcher.h"
 
+#include "broker/core/context/flow_control.h"
 #include "broker/core/context/message_counts.h"
 #include "broker/core/delivery/attempts.h"
 #include "broker/core/delivery/deduplication.h"
@@ -171,8 +172,7 @@ void Dispatcher::open(Queue& queue) {
     const bool was_delivered = entry.delivered;
     count_consumed(queue, channel, consumer.no_ack, was_delivered);
     const MessagePtr traced = core_.any_traced ? entry.message : MessagePtr();
-    if (core_.alarm.any()) [[unlikely]]
-        session.take_out(*entry.message);
+    count_job(core_, session, *entry.message);
     const std::uint64_t ordinal = channel.next_ordinal++;
     DeliveryIndex index = 0;
     MessagePtr shown;

@@ -17,7 +17,7 @@ namespace lvt::broker {
 /// 64 KB; this header, then messages one behind the other.
 class MessageChunk {
 public:
-    static MessageChunk* make();
+    static MessageChunk* make(const MessageGauge& gauge);
     /// Null where it is full. Only by the thread that made it.
     void* cut(std::size_t bytes) {
         constexpr std::size_t kAlignment = 16;
@@ -48,6 +48,7 @@ private:
     std::atomic<std::uint32_t> live_{kUncounted};
     std::uint32_t cut_ = 0;
     std::size_t used_ = 64;
+    MessageGauge gauge_;
 };
 
 namespace {
@@ -134,14 +135,39 @@ private:
 thread_local SpareChunks spare_chunks;
 constinit std::atomic<std::uint64_t> chunks_in_use{0};
 
+/// A message that has no chunk follows its gauge in one allocation.
+MessageGauge* gauge_before(Message* message) {
+    static_assert(sizeof(MessageGauge) % alignof(Message) == 0);
+    return reinterpret_cast<MessageGauge*>(message) - 1;
+}
+
+[[gnu::noinline]] void* allocate_alone(const MessageGauge& gauge, std::size_t bytes) {
+    void* const memory = std::malloc(sizeof(MessageGauge) + bytes);
+    if (!memory) throw std::bad_alloc();
+    return new (memory) MessageGauge(gauge) + 1;
+}
+
+[[gnu::noinline]] void free_alone(Message* message) noexcept {
+    MessageGauge* const gauge = gauge_before(message);
+    if (*gauge) (*gauge)->fetch_sub(message->body().size(), std::memory_order_relaxed);
+    std::destroy_at(message);
+    std::destroy_at(gauge);
+    std::free(gauge);
+}
+
 }  // namespace
 
-[[gnu::noinline]] MessageChunk* MessageChunk::make() {
+[[gnu::noinline]] MessageChunk* MessageChunk::make(const MessageGauge& gauge) {
+    auto* const chunk = new (spare_chunks.take()) MessageChunk;
     chunks_in_use.fetch_add(1, std::memory_order_relaxed);
-    return new (spare_chunks.take()) MessageChunk;
+    if (gauge) gauge->fetch_add(MessagePool::kChunkBytes, std::memory_order_relaxed);
+    chunk->gauge_ = gauge;
+    return chunk;
 }
 
 [[gnu::noinline]] void MessageChunk::destroy(MessageChunk* chunk) noexcept {
+    if (chunk->gauge_)
+        chunk->gauge_->fetch_sub(MessagePool::kChunkBytes, std::memory_order_relaxed);
     chunk->~MessageChunk();
     spare_chunks.give(chunk);
     chunks_in_use.fetch_sub(1, std::memory_order_relaxed);
@@ -163,7 +189,7 @@ void* MessagePool::allocate(std::size_t bytes, MessageChunk*& chunk) {
     void* memory = current_ ? current_->cut(bytes) : nullptr;
     if (!memory) {
         if (current_) current_->finish();
-        current_ = MessageChunk::make();
+        current_ = MessageChunk::make(gauge_);
         memory = current_->cut(bytes);
     }
     chunk = current_;
@@ -172,28 +198,24 @@ void* MessagePool::allocate(std::size_t bytes, MessageChunk*& chunk) {
 
 void Message::destroy(Message* message) noexcept {
     MessageChunk* const chunk = message->chunk_;
+    if (!chunk) return free_alone(message);
     message->~Message();
-    if (chunk)
-        chunk->release();
-    else
-        std::free(message);
+    chunk->release();
 }
 
-MessageBuilder::MessageBuilder(MessagePool& pool, const MessageParts& parts)
+MessageBuilder::MessageBuilder(
+    MessagePool& pool, const MessageParts& parts, std::uint64_t first_body_bytes)
     : body_size_(parts.body_size) {
-    constexpr std::uint64_t kFirstBodyMax = 1024 * 1024;
     const std::size_t head =
         parts.exchange.size() + parts.routing_key.size() + parts.properties.size();
-    capacity_ = std::min(body_size_, kFirstBodyMax);
+    // A message in a chunk cannot grow.
+    const bool is_inline = body_size_ <= MessagePool::kInlineMax &&
+                           sizeof(Message) + head + body_size_ <= MessagePool::kInlineMax;
+    capacity_ = is_inline ? body_size_ : std::min(body_size_, first_body_bytes);
     const std::size_t bytes = sizeof(Message) + head + capacity_;
     MessageChunk* chunk = nullptr;
-    void* memory = nullptr;
-    if (bytes <= MessagePool::kInlineMax) {
-        memory = pool.allocate(bytes, chunk);
-    } else {
-        memory = std::malloc(bytes);
-        if (!memory) throw std::bad_alloc();
-    }
+    void* const memory =
+        is_inline ? pool.allocate(bytes, chunk) : allocate_alone(pool.gauge_, bytes);
     auto* const message = new (memory) Message;
     message->chunk_ = chunk;
     message->exchange_size_ = parts.exchange.size_byte();
@@ -225,20 +247,26 @@ std::span<char> MessageBuilder::space() {
     return {message->data() + message->head_size_ + received_, capacity_ - received_};
 }
 
-/// A message in the making has one owner and no chunk here, so realloc may move it: its atomic counter is plain memory.
+/// A message in the making has one owner and no chunk here, so realloc may move it: its atomic counter and its gauge are plain memory.
 [[gnu::noinline]] void MessageBuilder::grow(std::uint64_t body_capacity) {
     Message* const message = message_.message_;
     ASSERT(!message->chunk_);
     void* const memory = std::realloc(
-        static_cast<void*>(message), sizeof(Message) + message->head_size_ + body_capacity);
+        static_cast<void*>(gauge_before(message)),
+        sizeof(MessageGauge) + sizeof(Message) + message->head_size_ + body_capacity);
     if (!memory) throw std::bad_alloc();
-    message_.message_ = static_cast<Message*>(memory);
+    message_.message_ = reinterpret_cast<Message*>(static_cast<MessageGauge*>(memory) + 1);
     capacity_ = body_capacity;
 }
 
 MessagePtr MessageBuilder::finish() {
     ASSERT(message_ && missing() == 0);
-    message_.mutable_get()->body_size_ = body_size_;
+    Message* const message = message_.mutable_get();
+    message->body_size_ = body_size_;
+    if (!message->chunk_) {
+        if (const MessageGauge& gauge = *gauge_before(message))
+            gauge->fetch_add(body_size_, std::memory_order_relaxed);
+    }
     return std::move(message_);
 }
 

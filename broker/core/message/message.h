@@ -9,6 +9,7 @@
 
 #include <atomic>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <span>
 #include <utility>
@@ -16,6 +17,10 @@
 namespace lvt::broker {
 
 class MessageChunk;
+
+/// Counts the bytes of a broker's messages in memory, whoever holds them. A message counts from its
+/// completion, and small ones count by their chunks.
+using MessageGauge = std::shared_ptr<std::atomic<std::uint64_t>>;
 
 /// Says how a message comes to a queue, which decides whether the queue may drop it as a duplicate
 /// (see delivery/deduplication.h). Consumers never see it. The values are frozen.
@@ -162,6 +167,7 @@ public:
     static constexpr std::size_t kInlineMax = 4 * 1024;
 
     MessagePool() = default;
+    explicit MessagePool(MessageGauge gauge) : gauge_(std::move(gauge)) {}
     MessagePool(const MessagePool&) = delete;
     MessagePool& operator=(const MessagePool&) = delete;
     ~MessagePool();
@@ -175,6 +181,7 @@ private:
     void* allocate(std::size_t bytes, MessageChunk*& chunk);
 
     MessageChunk* current_ = nullptr;
+    MessageGauge gauge_;
 };
 
 struct MessageParts {
@@ -194,8 +201,12 @@ struct MessageParts {
 class MessageBuilder {
 public:
     MessageBuilder() = default;
-    /// Copies everything but the body.
-    MessageBuilder(MessagePool& pool, const MessageParts& parts);
+    static constexpr std::uint64_t kFirstBodyBytes = std::uint64_t{1} << 20;
+
+    /// Copies everything but the body, for which it allocates at most `first_body_bytes` now.
+    MessageBuilder(
+        MessagePool& pool, const MessageParts& parts,
+        std::uint64_t first_body_bytes = kFirstBodyBytes);
     MessageBuilder(MessageBuilder&&) noexcept = default;
     MessageBuilder& operator=(MessageBuilder&&) noexcept = default;
 

@@ -2,6 +2,7 @@
 
 #include "broker/core/api/tables.h"
 #include "broker/core/context/client_sizes.h"
+#include "broker/core/context/flow_control.h"
 #include "broker/core/context/message_counts.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/cluster_changes.h"
@@ -421,7 +422,7 @@ void BasicMethods::deliver_to_get(ChannelState& channel, Queue& queue, bool no_a
     }
     got.message_count = static_cast<std::uint32_t>(queue.order.ready());
     if (core_.any_traced) tracer_.on_delivered(channel, queue, *entry.message, entry.delivered);
-    channel.session->take_out(*entry.message);
+    count_job(core_, *channel.session, *entry.message);
     const std::uint64_t ordinal = channel.next_ordinal++;
     if (no_ack) {
         free_id(core_, channel, queue.entry, *entry.message);

@@ -146,7 +146,7 @@ bool Publishing::publish_to(
 
 bool Publishing::enqueue_routed(
     const Route& route, ChannelState& channel, Publish& command, const RemoteWaitPtr* transaction) {
-    if (route.queues.size() > 1) count_copies(*channel.session, route.queues.size());
+    if (route.queues.size() > 1) count_copies(route.queues.size());
     if (!route.elsewhere.empty() || (core_.clustered() && route.has_replicated_here())) [[unlikely]]
         return remote_publishes_.publish(route, channel, command, transaction);
     if (!core_.freed_ids.empty()) [[unlikely]]
@@ -202,11 +202,10 @@ bool Publishing::enqueue_routed(
     confirm_publish(core_, channel, command.publish_seqno, stores);
 }
 
-void Publishing::count_copies(SessionState& session, std::size_t queues) {
+void Publishing::count_copies(std::size_t queues) {
     core_.client_work.add_copies(queues);
     if (paging_.lags()) core_.client_work.fill();
     core_.output.grown_bytes += queues * sizeof(QueuedMessage);
-    if (core_.alarm.any()) session.spared_bytes += queues * sizeof(QueuedMessage);
 }
 
 void Publishing::fail_publish(ChannelState& channel, AmqpError error) {

@@ -73,7 +73,7 @@ private:
     /// Fails the channel, or leaves that to the commit. See Transaction::error.
     void fail_publish(ChannelState& channel, amqp::AmqpError error);
     void import_message(ChannelState& channel, Publish& command);
-    void count_copies(SessionState& session, std::size_t queues);
+    void count_copies(std::size_t queues);
 
     CoreContext& core_;
     Sessions& sessions_;

@@ -71,6 +71,8 @@ struct PeerAlarm {
     bool disk = false;
     /// See DiskCredit::reported_bytes().
     std::uint64_t unreserved_bytes = UINT64_MAX;
+    /// See AlarmState.
+    bool spares_workers = false;
 };
 
 /// A direct reply for a client of the other node; or what the node's clients have of what limits count (limit_counts.h).

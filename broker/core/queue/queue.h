@@ -234,6 +234,8 @@ struct Queue {
     bool behind = false;
     /// Wall clock: what came since then is handed out first, whatever its time.
     Milliseconds fresh_since{0};
+    /// The last read from the store had a body of this size. See ReadGate.
+    std::uint64_t largest_read_bytes = 0;
     /// A read of its cold messages is under way.
     bool reading = false;
     /// One of its pages cannot be read.

@@ -1,5 +1,6 @@
 #include "broker/core/remote/remote_answers.h"
 
+#include "broker/core/context/flow_control.h"
 #include "broker/core/context/peers.h"
 #include "broker/core/context/removals.h"
 #include "broker/core/context/sessions.h"
@@ -89,6 +90,7 @@ Result<void> RemoteAnswers::handle(RemoteNode& peer, Deliver& item) {
         if (consumer->stream) note_stream_delivery(*consumer, item);
         if (queue) hold_id(*channel, item.slot, item.index, *queue, *item.message);
     }
+    count_job(core_, session, *item.message);
     stub->outstanding += bytes;
     session.delivery_credit.take(bytes);
     core_.effects(session.lane)
@@ -136,6 +138,7 @@ Result<void> RemoteAnswers::handle(RemoteNode& peer, GotMessage& item) {
         item.index = index;
         if (queue) hold_id(*channel, 0, index, *queue, *item.message, is_late);
     }
+    count_job(core_, *channel->session, *item.message);
     channel->remote->asked = nullptr;
     item.session = channel->session->id;
     item.channel = channel->id;

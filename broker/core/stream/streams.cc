@@ -1,5 +1,6 @@
 #include "broker/core/stream/streams.h"
 
+#include "broker/core/context/flow_control.h"
 #include "broker/core/context/message_counts.h"
 #include "broker/core/stream/retention.h"
 #include "broker/core/stream/stream_arguments.h"
@@ -115,7 +116,7 @@ void Streams::run(Queue& queue) {
         MessagePtr message = reader_.take(queue, cursor, *entry);
         ConsumerRound::charge(consumer, *message);
         count_consumed(queue, channel, false, false);
-        if (core_.alarm.any()) session.take_out(*message);
+        count_job(core_, session, *message);
         const MessagePtr traced = core_.any_traced ? message : MessagePtr();
         core_.effects(session.lane)
             .emplace_back(Deliver{

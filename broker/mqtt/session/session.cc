@@ -10,8 +10,8 @@
 namespace lvt::broker::mqtt {
 namespace {
 
-/// Less buffered input than this does not count in the BodyBudget.
-constexpr std::size_t kUnchargedInputBytes = 4096;
+/// A connection that has not been accepted yet reads so much while its will is stored.
+constexpr std::size_t kEarlyInputBytes = 4096;
 constexpr std::size_t kLookAheadBytesMax = std::size_t{1024} * 1024;
 constexpr Milliseconds kSearchInterval{1'000};
 /// The core may send no more confirms after it has ended the session, and a stop is waiting.
@@ -46,11 +46,10 @@ bool Session::accepts_input() const {
         return input_.size() < kLookAheadBytesMax;
     // The will of an attempt that has failed must precede the client's next connection.
     if (state_ == State::storing_will && handshake_->is_slow && context_.host.is_clustered())
-        return input_.size() < kUnchargedInputBytes && !has_waiting_disconnect_;
+        return input_.size() < kEarlyInputBytes && !has_waiting_disconnect_;
     if (!looks_ahead()) return takes_packets() && !is_throttled_ && !inbox_.is_full();
-    has_stopped_looking_ahead_ |= !context_.bodies.has_spare_room();
     // The end of the socket would discard the publishes before a DISCONNECT.
-    return state_ == State::running && !has_waiting_disconnect_ && !has_stopped_looking_ahead_ &&
+    return state_ == State::running && !has_waiting_disconnect_ &&
            input_.size() < kLookAheadBytesMax;
 }
 
@@ -140,9 +139,11 @@ void Session::finish_event() {
     }
     if (state_ == State::draining && !awaits_answers()) close_in_core();
     if (state_ > State::running) Bytes().swap(input_);
-    const bool is_charged = input_.size() >= kUnchargedInputBytes || looks_ahead();
+    // A subscriber must get in while blocked publishers hold all credit.
+    const auto next = input_.empty() ? std::nullopt : read_fixed_header(input_);
+    const bool is_charged = (next && next->type == PacketType::publish) || looks_ahead() ||
+                            input_.size() > context_.config.connect_bytes_max;
     context_.bodies.set(is_charged ? input_.size() : 0);
-    has_stopped_looking_ahead_ &= looks_ahead();
 }
 
 void Session::handle(Failure& failure) { context_.fail(failure.reason, std::move(failure.text)); }
@@ -320,10 +321,6 @@ void Session::apply(const ConsumerCancelled& /*cancelled*/) {
 
 void Session::flush() {
     if (state_ > State::running) return;
-    if (context_.bodies.expelled()) {
-        context_.fail(Reason::quota_exceeded, "memory is low, and a large packet is not completed");
-        return finish_event();
-    }
     if (may_deliver()) {
         outbox_.erase_completed();
         outbox_.send();

@@ -62,6 +62,7 @@ private:
     void flush() override;
     void on_disconnect() override;
     bool accepts_input() const override;
+    bool has_unacked() const override { return outbox_.has_delivered(); }
     bool has_ended() const override { return state_ == State::ended && !lingers_; }
     void on_deadline() override;
     std::optional<Milliseconds> next_tick() const override { return next_search_; }
@@ -179,9 +180,6 @@ private:
     /// This many bytes of it are whole packets other than DISCONNECT.
     std::size_t scanned_bytes_ = 0;
     bool has_waiting_disconnect_ = false;
-    /// A read was refused for lack of memory. That must hold until the alarm ends, because nothing
-    /// resumes the reading, and the unread pings would count as silence.
-    mutable bool has_stopped_looking_ahead_ = false;
 
     Subscriptions subscriptions_;
     Inbox inbox_{context_, subscriptions_};

@@ -60,15 +60,22 @@ void ConnectionDriver::read() {
     if (gone_ || !wants_read() || lane_.out_of_credit) return;
     const Time now = lane_.clock.now();
     const BodySpace body = tls_ || unheard_ ? BodySpace{} : session_->body_space();
-    const ssize_t size = receive(body);
+    // It reads up to the next frame's part of the body, so that this is received in place too.
+    const std::size_t behind = body.framing_bytes > 0 && !body.octets.empty()
+                                   ? body.framing_bytes
+                                   : std::min(LaneContext::kReadBytes, lane_.core.read_bytes_max());
+    const std::size_t allowed = session_->reserve_input(body.octets.size() + behind);
+    if (allowed == 0) return lane_.end_of_read(id_, now);
+    const std::span<char> space = body.octets.first(std::min(allowed, body.octets.size()));
+    const ssize_t size = receive(space, allowed - space.size());
     if (size > 0 && unheard_) [[unlikely]] {
         unheard_->append(lane_.read_buffer.get(), static_cast<std::size_t>(size));
     } else if (size > 0) {
         const auto all = static_cast<std::size_t>(size);
-        const std::size_t in_place = std::min(all, body.octets.size());
+        const std::size_t in_place = std::min(all, space.size());
         lane_.read_bytes += all;
         if (lane_.on_read) lane_.on_read(all);
-        if (in_place > 0) session_->on_bytes({body.octets.data(), in_place}, now);
+        if (in_place > 0) session_->on_bytes({space.data(), in_place}, now);
         if (all > in_place) session_->on_bytes({lane_.read_buffer.get(), all - in_place}, now);
     } else if (size == 0 || (errno != EAGAIN && errno != EWOULDBLOCK && errno != EINTR)) {
         peer_has_ended_ = true;
@@ -77,14 +84,10 @@ void ConnectionDriver::read() {
     lane_.end_of_read(id_, now);
 }
 
-ssize_t ConnectionDriver::receive(const BodySpace& body) {
-    const std::size_t most = std::min(LaneContext::kReadBytes, lane_.core.read_bytes_max());
+ssize_t ConnectionDriver::receive(std::span<char> body, std::size_t most) {
     if (tls_) return tls_->receive(lane_.read_buffer.get(), most);
-    if (body.octets.empty()) return ::recv(socket_.fd(), lane_.read_buffer.get(), most, 0);
-    // Up to where the next frame's part of the body begins, so that this is received in its place too.
-    const std::size_t behind = body.framing_bytes > 0 ? body.framing_bytes : most;
-    const std::array<iovec, 2> parts{
-        {{body.octets.data(), body.octets.size()}, {lane_.read_buffer.get(), behind}}};
+    if (body.empty()) return ::recv(socket_.fd(), lane_.read_buffer.get(), most, 0);
+    const std::array<iovec, 2> parts{{{body.data(), body.size()}, {lane_.read_buffer.get(), most}}};
     return ::readv(socket_.fd(), parts.data(), parts.size());
 }
 
@@ -212,13 +215,9 @@ void ConnectionDriver::close_socket() {
     socket_.close();
 }
 
-bool ConnectionDriver::is_lingering() const {
-    return session_->is_lingering() && output_.empty();
-}
+bool ConnectionDriver::is_lingering() const { return session_->is_lingering() && output_.empty(); }
 
-bool ConnectionDriver::finished() const {
-    return session_->done() && (gone_ || output_.empty());
-}
+bool ConnectionDriver::finished() const { return session_->done() && (gone_ || output_.empty()); }
 
 std::optional<Milliseconds> ConnectionDriver::next_deadline() const {
     if (unheard_) return std::nullopt;

@@ -105,8 +105,8 @@ public:
 
 private:
     void read();
-    /// As recv(2): into `body` first, and what is more into the lane's buffer.
-    ssize_t receive(const BodySpace& body);
+    /// As recv(2): into `body` first, and at most `most` further bytes into the lane's buffer.
+    ssize_t receive(std::span<char> body, std::size_t most);
     /// As send(2).
     ssize_t send_output();
     bool wants_read();

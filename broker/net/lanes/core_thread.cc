@@ -2,6 +2,7 @@
 
 #include "broker/auth/access.h"
 #include "broker/core/topology/topology.h"
+#include "broker/session/body_credit.h"
 #include "protocol/base/assert.h"
 #include "storage/named_thread.h"
 
@@ -159,6 +160,10 @@ void CoreThread::end_of_turn(Time now) {
 void CoreThread::carry_out(Time now) {
     TurnOutput& output = core_.end_turn(now);
     if (tap_) tap_->on_output(output);
+    if (body_credit_) {
+        const auto [deferred, unsynced] = core_.incoming_bytes();
+        body_credit_->set_core_bytes(deferred, unsynced);
+    }
     for (StoreRequest& request : output.store) {
         if (const auto* const append = std::get_if<AppendRequest>(&request))
             output.grown_bytes += append->record.size();
@@ -242,8 +247,8 @@ storage::StoreEvents CoreThread::store_events() {
         post_store_event([&](StoreMailbox& mailbox) { mailbox.durable = lsn; });
     };
     // Each has a thread of its own, and so a pool.
-    events.on_read = [this,
-                      pool = std::make_shared<MessagePool>()](const storage::ColdBatch& batch) {
+    events.on_read = [this, pool = std::make_shared<MessagePool>(message_gauge())](
+                         const storage::ColdBatch& batch) {
         LoadedBatch loaded = load(*pool, batch);
         post_store_event(
             [&](StoreMailbox& mailbox) { mailbox.reads.push_back(std::move(loaded)); });
@@ -254,11 +259,12 @@ storage::StoreEvents CoreThread::store_events() {
     events.on_retired = [this](storage::Lsn last) {
         post_store_event([&](StoreMailbox& mailbox) { mailbox.retired = last; });
     };
-    events.on_page = [this, pool = std::make_shared<MessagePool>()](const storage::Page& page) {
-        LoadedPage loaded = load(*pool, page);
-        post_store_event(
-            [&](StoreMailbox& mailbox) { mailbox.pages.push_back(std::move(loaded)); });
-    };
+    events.on_page =
+        [this, pool = std::make_shared<MessagePool>(message_gauge())](const storage::Page& page) {
+            LoadedPage loaded = load(*pool, page);
+            post_store_event(
+                [&](StoreMailbox& mailbox) { mailbox.pages.push_back(std::move(loaded)); });
+        };
     events.on_pages_settled = [this](std::uint64_t bytes) {
         post_store_event([&](StoreMailbox& mailbox) { mailbox.settled_page_bytes += bytes; });
     };

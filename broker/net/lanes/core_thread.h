@@ -21,6 +21,8 @@
 
 namespace lvt::broker {
 
+class BodyCredit;
+
 /// The calls that the core's thread makes to a lane.
 class LaneListener {
 public:
@@ -113,6 +115,9 @@ public:
     /// Core's thread: the inline lane's batch. Its effects have been given to the lane when this returns.
     void exchange(LaneIndex lane, CommandBatch& batch, Time now);
 
+    /// Each turn reports Core::incoming_bytes() to this credit. Call it before start().
+    void set_body_credit(BodyCredit& credit) { body_credit_ = &credit; }
+    const MessageGauge& message_gauge() const { return core_.message_gauge(); }
     /// Any thread: Core::read_bytes_max().
     std::size_t read_bytes_max() const { return read_bytes_max_.load(std::memory_order_relaxed); }
 
@@ -165,6 +170,7 @@ private:
     LaneListener* inline_lane_ = nullptr;
     std::vector<std::function<void(EffectBatch&)>> inner_lanes_;
     std::function<void(std::uint64_t)> on_growth_;
+    BodyCredit* body_credit_ = nullptr;
     std::function<void(const Relayed&)> on_relayed_;
     std::function<void()> on_topology_change_;
     std::uint64_t topology_epoch_ = 0;

@@ -65,7 +65,7 @@ public:
     void give(EffectBatch& batch) override;
     /// Any thread: credit has come back.
     void resume_reading() override;
-    /// Any thread: connections that were not read may be read now (BodyBudget).
+    /// Any thread: connections that were not read may be read now (BodyCredit).
     void look_again();
     enum class Drop : std::uint8_t {
         all,
@@ -131,7 +131,7 @@ private:
     std::thread thread_;
 
     SystemRandom random_;
-    MessagePool pool_;
+    MessagePool pool_{core_.message_gauge()};
     CommandBatch commands_;
     bool turn_posted_ = false;
     /// Another read has come while output was held.

@@ -371,28 +371,5 @@ TEST(MemoryLimits, GetsWithoutAcksFailAtTheLimit) {
     EXPECT_TRUE(other.get(1, "q", false));
 }
 
-/// The fair client consumes as much as it publishes.
-TEST(MemoryLimits, AnAlarmSparesAClientThatConsumesWhatItPublishes) {
-    SimBroker broker;
-    SimClient& fair = broker.connect();
-    SimClient& greedy = broker.connect();
-    for (SimClient* const client : {&fair, &greedy}) client->open_channel(1);
-    fair.declare_queue(1, "fair", false);
-    greedy.declare_queue(1, "greedy", false);
-    broker.core().on_alarm({true, false, true}, broker.clock().now());
-    broker.end_turn();
-    for (int i = 0; i < 200; ++i) {
-        fair.publish(1, "", "fair", Bytes(1'000, 'f'), false);
-        ASSERT_TRUE(fair.get(1, "fair"));
-    }
-    for (int i = 0; i < 200; ++i) greedy.publish(1, "", "greedy", Bytes(1'000, 'g'), false);
-    greedy.expect<amqp::ConnectionBlocked>();
-    EXPECT_LT(broker.queue("greedy").messages_ready, 20u);
-    broker.core().on_alarm({true, false, false}, broker.clock().now());
-    broker.end_turn();
-    fair.publish(1, "", "fair", "one", false);
-    fair.expect<amqp::ConnectionBlocked>();
-}
-
 }  // namespace
 }  // namespace lvt::broker

@@ -251,7 +251,7 @@ class Memory(unittest.TestCase):
         omitted, = [row for row in peer.links() if "further links" in row.get("error", "")]
         self.assertIn(f"{6 * 300 - 24 * 64} further links", omitted["error"])
 
-    def test_a_link_is_not_blocked_by_its_own_alarm(self):
+    def test_what_a_link_holds_raises_no_alarm(self):
         near, far = Leveret(self, "near"), Leveret(self, "far")
         near.channel().queue_declare("q", durable=True)
         near.do("PUT", "/policies/%2F/full", {"pattern": "^q$", "definition": {
@@ -262,7 +262,7 @@ class Memory(unittest.TestCase):
         shovel(near, "s", far.uri, "in", "amqp://")
         eventually(lambda: "is nacked" in near.broker.log_text())
         near.ctl("set_vm_memory_high_watermark", "absolute", "75MB")
-        near.broker.await_log("memory alarm set")
+        self.assertFalse(near.do("GET", "/nodes")[0]["mem_alarm"])
         near.do("DELETE", "/policies/%2F/full")
         await_forwarded(near, 1)
 

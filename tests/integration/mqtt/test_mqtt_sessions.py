@@ -171,7 +171,7 @@ class Wills(MqttCase):
         self.assertEqual(b"will", self.receive(watcher).payload)
 
     def test_blocked_clients_with_wills_do_not_fill_the_memory(self):
-        self.restart_with("vm_memory_high_watermark.absolute=128MB")
+        self.restart_with("vm_memory_high_watermark.absolute=16MB")
         writers = [self.client(f"w{n}", will=Message("gone/w", "will")) for n in range(40)]
         self.set_alarm(True)
         packet = writers[0].publish_bytes(Message("t", "x" * 10_000))

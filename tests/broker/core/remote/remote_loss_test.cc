@@ -409,6 +409,31 @@ TEST_P(RemoteLoss, AlarmsHoldPublishersEverywhere) {
     away.expect<amqp::ConnectionUnblocked>();
 }
 
+TEST_P(RemoteLoss, AWorkerFinishesItsJobsDuringTheAlarmOfAnotherNode) {
+    SimClient& home = cluster.client(0);
+    SimClient& away = cluster.client(1);
+    home.declare_queue(1, "jobs");
+    home.declare_queue(1, "results");
+    publish_numbers(home, "jobs", 0, 6);
+    cluster.run();
+    qos(away, 2);
+    away.consume(1, "jobs");
+    cluster.run();
+    cluster.node(0).core().on_alarm(
+        {.memory = true, .spares_workers = true}, cluster.node(0).clock().now());
+    home.get(1, "results");  // This ends the turn.
+    for (int first = 0; first < 6; first += 2) {
+        cluster.run();
+        ASSERT_EQ(deliveries(away).size(), 2U);
+        publish_numbers(away, "results", first, 2);
+        away.ack(1, first + 2, true);
+    }
+    cluster.run();
+    EXPECT_EQ(cluster.node(0).queue("results").messages_ready, 6U);
+    publish_numbers(away, "results", 6, 1);
+    away.expect<amqp::ConnectionBlocked>();
+}
+
 TEST_P(RemoteLoss, ALateCancelOfTheBrokerDoesNotHitTheNextConsumer) {
     SimClient& client = cluster.client(0);
     SimClient& other = cluster.client(0);

@@ -193,10 +193,12 @@ void SimBroker::start() {
     dead_clients_.clear();
     lanes_.clear();
     const std::size_t lanes = options_.lanes ? options_.lanes : 1;
-    for (std::size_t i = 0; i < lanes; ++i) lanes_.push_back(std::make_unique<Lane>());
     on_inner_turn = nullptr;
     inner_work.clear();
     core_ = std::make_unique<Core>(options_.core, lanes + 1, random_, log_);
+    for (std::size_t i = 0; i < lanes; ++i)
+        lanes_.push_back(std::make_unique<Lane>(core_->message_gauge()));
+    pages_pool_.emplace(core_->message_gauge());
     LoginBackends backends{
         internal_backend([this](ByteView user) { return core_->find_password_hash(user); })};
     if (options_.login_backend) backends.push_back(options_.login_backend);
@@ -212,10 +214,10 @@ void SimBroker::start() {
         storage::StoreEvents events;
         events.on_durable = [this](storage::Lsn lsn) { core_->on_durable(lsn, clock_.now()); };
         events.on_read = [this](const storage::ColdBatch& batch) {
-            core_->on_read(load(pages_pool_, batch), clock_.now());
+            core_->on_read(load(*pages_pool_, batch), clock_.now());
         };
         events.on_page = [this](const storage::Page& page) {
-            core_->on_page(load(pages_pool_, page), clock_.now());
+            core_->on_page(load(*pages_pool_, page), clock_.now());
         };
         events.on_pages_settled = [this](std::uint64_t bytes) {
             core_->on_pages_settled(bytes, clock_.now());

@@ -196,6 +196,8 @@ private:
     SimBroker(
         SimOptions options, const ManualClock& clock, std::optional<storage::MemoryStore> disk);
     struct Lane {
+        explicit Lane(MessageGauge gauge) : pool(std::move(gauge)) {}
+
         MessagePool pool;
         CommandBatch commands;
         /// Batches on their way to the core, and to the lane.
@@ -224,7 +226,7 @@ private:
     NullLogSink log_;
     SessionOptions session_options_;
     storage::MemoryStore store_;
-    MessagePool pages_pool_;
+    std::optional<MessagePool> pages_pool_;
     std::vector<std::unique_ptr<Lane>> lanes_;
     std::unique_ptr<Core> core_;
     std::optional<Authenticator> authenticator_;

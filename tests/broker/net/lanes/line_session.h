@@ -43,6 +43,7 @@ private:
     void on_deadline() override { end("timeout"); }
     void on_disconnect() override { end(""); }
     bool accepts_input() const override { return !ended_; }
+    bool has_unacked() const override { return false; }
     bool has_ended() const override { return ended_; }
 
     void on_line(const Bytes& line) {
