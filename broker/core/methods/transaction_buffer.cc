@@ -33,7 +33,10 @@ void TransactionBuffer::add(ChannelState& channel, Publish& command, const Route
     for (const QueueEntry* const queue : route.elsewhere)
         if (queue->replicated) channel.transaction.replicated.insert(queue->uid);
     core_.pinned.charge_transaction(channel.transaction.memory, size);
-    if (!core_.pinned.transactions_fit()) end_largest(core_.pinned.describe());
+    if (!core_.pinned.transactions_fit()) return end_largest(core_.pinned.describe());
+    // A commit cannot wait for space, so all open transactions must fit together.
+    if (!core_.disk.fits(core_.pinned.transaction_bytes(), DiskUse::result))
+        end_largest("a node is low on disk");
 }
 
 void TransactionBuffer::relieve_alarm(std::uint64_t excess_bytes) {

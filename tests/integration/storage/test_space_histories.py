@@ -1,13 +1,14 @@
 """Random histories on small volumes, for one node and for three.
 
-After any history, the journal has never waited for space, a start succeeds, consumers can take
-every confirmed message, and a purge ends the alarm. LEVERET_SEED names the first seed, and
-LEVERET_SEEDS their number."""
+After any history, the journal has never waited for space, the memory is within its limit, a start
+succeeds, consumers can take every confirmed message, and a purge ends the alarm. LEVERET_SEED names
+the first seed, and LEVERET_SEEDS their number."""
 
 import collections
 import contextlib
 import os
 import random
+import re
 import tempfile
 import unittest
 from pathlib import Path
@@ -21,7 +22,9 @@ from leveret_broker import Broker, main, needs_own_broker
 
 FIRST_SEED = int(os.environ.get("LEVERET_SEED", "1"))
 SEEDS = range(FIRST_SEED, FIRST_SEED + int(os.environ.get("LEVERET_SEEDS", "2")))
-SETTINGS = ["journal.size=8MB", "disk_free_limit.absolute=1MB"]
+MEMORY_KIB = 128 << 10
+SETTINGS = ["journal.size=8MB", "disk_free_limit.absolute=1MB",
+            f"total_memory_available_override_value={MEMORY_KIB}KiB"]
 VOLUME = "48m"
 NOISE = random.Random(0).randbytes(200_000)
 DEAD_LETTERS = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"}
@@ -34,6 +37,14 @@ QUEUES = [*SOURCES, "dead", "moved"]
 # Each route has its exchange, its key, and the number of queues that get the message.
 FANOUT = ("amq.fanout", "", len(SOURCES))
 ROUTES = [FANOUT, ("later", "", 1), ("", "stream", 0), *(("", queue, 1) for queue in SOURCES)]
+
+
+def memory_kib(broker):
+    """Returns 0 under a sanitizer, which changes the sizes."""
+    process = Path("/proc", str(broker.process.pid))
+    if re.search("lib[at]san", (process / "maps").read_text()):
+        return 0
+    return int(re.search(r"RssAnon:\s*(\d+)", (process / "status").read_text())[1])
 
 
 class History:
@@ -131,6 +142,7 @@ class History:
         step()
         for broker in self.brokers():
             assert "nothing is confirmed until" not in broker.log_text(), self.explain()
+            assert memory_kib(broker) < MEMORY_KIB, self.explain()
 
     def take_all(self):
         for queue in QUEUES:

@@ -7,7 +7,7 @@ namespace {
 class FullVolume : public DeadLettersTest {
 protected:
     /// Puts the bodies "0", "1", ... into the queue "jobs", which dead-letters to "dead".
-    void fill(int count, amqp::Table arguments = dead_letters("", "dead")) {
+    void fill(int count, const amqp::Table& arguments = dead_letters("", "dead")) {
         declare(worker, "dead");
         declare(worker, "jobs", arguments);
         for (int i = 0; i < count; ++i) worker.publish(1, "", "jobs", std::to_string(i));
@@ -82,7 +82,7 @@ TEST_P(FullVolume, AWaitingDeadLetterEndsWithItsTarget) {
 
 TEST_P(FullVolume, ExpiredMessagesStayUntilThereIsSpaceAndNoClientGetsThem) {
     amqp::Table arguments = dead_letters("", "dead");
-    arguments.add_int64("x-message-ttl", 500);
+    arguments.add_long("x-message-ttl", 500);
     fill(3, arguments);
     leave(0);
     EXPECT_EQ(ready("jobs"), 2u);
@@ -92,9 +92,28 @@ TEST_P(FullVolume, ExpiredMessagesStayUntilThereIsSpaceAndNoClientGetsThem) {
     EXPECT_EQ(drain(worker, "dead"), (Bodies{"0", "1", "2"}));
 }
 
+TEST_P(FullVolume, APublishThatDoesNotFitWaitsWithoutAnAlarm) {
+    fill(0);
+    leave(50'000);
+    SimClient& publisher = client();
+    publisher.publish(1, "", "jobs", Bytes(60'000, 'x'));
+    worker.publish(1, "", "jobs", "small");
+    broker.advance(Milliseconds{100});
+    EXPECT_EQ(ready("jobs"), 1u);
+    leave(100'000);
+    EXPECT_EQ(ready("jobs"), 2u);
+}
+
+TEST_P(FullVolume, ATransactionThatOutgrowsTheSpaceIsRolledBack) {
+    fill(0);
+    leave(50'000);
+    worker.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+    for (int i = 0; i < 2; ++i) worker.publish(1, "", "jobs", Bytes(30'000, 'x'));
+    EXPECT_TRUE(worker.expect<amqp::ConnectionClose>().reply_text.contains("low on disk"));
+}
+
 TEST_P(FullVolume, ARequeuedMessageKeepsItsPlace) {
-    amqp::Table arguments;
-    fill(2, arguments);
+    fill(2);
     leave(0);
     reject(8, true);
     EXPECT_EQ(drain(worker, "jobs"), (Bodies{"0", "1"}));
