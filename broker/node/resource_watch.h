@@ -7,6 +7,7 @@
 #include "broker/net/io/event_loop.h"
 #include "protocol/base/log_sink.h"
 
+#include <algorithm>
 #include <atomic>
 #include <cstdint>
 #include <filesystem>
@@ -80,7 +81,7 @@ public:
     /// Returns how much of the spill files counts as free space, because an alarm would block the
     /// links that free them.
     std::uint64_t spill_allowance_bytes() const {
-        return limits_.data_dir.empty() ? 0 : limits_.disk_reserve_bytes / 2;
+        return std::min(2 * limits_.disk_reserve_bytes, std::uint64_t{128} << 20);
     }
     // As WatchLimits; looked at at once.
     void set_memory_limit(std::uint64_t bytes);

@@ -185,7 +185,7 @@ class Memory(unittest.TestCase):
             time.sleep(2.5)
         # Without the spilled bodies, the volume would be 20 MB above the alarm.
         usage = shutil.disk_usage(volume.directory)
-        near.ctl("set_disk_free_limit", str(usage.free + spilled - usage.total // 8 - 20 * MB))
+        near.ctl("set_disk_free_limit", str(usage.free + spilled - usage.total // 16 - 20 * MB))
         near.ctl("check_local_alarms")
         # The backlog of a slow reader needs disk space too.
         near.ctl("set_disk_free_limit", "1MB")
