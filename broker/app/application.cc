@@ -169,8 +169,13 @@ Result<void> Application::open_control() {
                  ::fcntl(socket.get(), F_SETFL, ::fcntl(socket.get(), F_GETFL) | O_NONBLOCK);
                  node_.clients.serve_amqp(std::move(socket), true);
              }});
-    if (server.has_error()) return server.error();
-    control_ = std::move(*server);
+    if (server.has_value()) {
+        control_ = std::move(*server);
+        return {};
+    }
+    // Some file systems cannot hold a socket. A program controls its own broker without one.
+    if (!node_.options.is_embedded) return server.error();
+    node_.log.write(LogLevel::warning, "there is no control socket: " + server.error().message);
     return {};
 }
 

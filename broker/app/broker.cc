@@ -5,7 +5,6 @@
 #include "broker/app/running_broker.h"
 #include "broker/client/host_process.h"
 #include "broker/config/load/load_config.h"
-#include "broker/ctl/control_socket.h"
 #include "leveret/client.h"
 #include "storage/descriptors.h"
 #include "storage/process_exit.h"
@@ -119,17 +118,6 @@ Result<void> make_paths_absolute(std::vector<std::pair<std::string, std::string>
     return {};
 }
 
-/// Some file systems cannot hold a socket, and the program's queues do not depend on one.
-auto start_application(lvt::broker::ApplicationOptions& options) {
-    auto started = lvt::broker::Application::start(options);
-    if (started.has_value() || !started.error().message.contains(lvt::broker::kControlSocketName))
-        return started;
-    options.log->write(
-        lvt::LogLevel::warning, "there is no control socket: " + started.error().message);
-    options.control_socket = false;
-    return lvt::broker::Application::start(options);
-}
-
 }  // namespace
 
 Broker::Running::~Running() {
@@ -187,7 +175,7 @@ Result<Broker> Broker::start(BrokerOptions options) {
             decision->failed(error.message);
             if (on_fatal) on_fatal(Error{std::move(error.message)});
         };
-    auto started = start_application(application);
+    auto started = lvt::broker::Application::start(application);
     if (started.has_error()) return Error{started.error().message};
     running->application = std::move(*started);
     if (is_durable)
