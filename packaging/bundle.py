@@ -10,6 +10,7 @@ newer, and libgcc_s are the machine's.
 
 from __future__ import annotations
 
+import platform
 import re
 import shutil
 import struct
@@ -22,6 +23,9 @@ from installed import ROOT
 # and every system that the manylinux standard covers has its own.
 SYSTEM = re.compile(r"(linux-vdso|ld-linux.*|lib(c|m|dl|rt|pthread|resolv|gcc_s))\.")
 CXX_RUNTIME = "libstdc++.so.6"
+# The program loads these when it first needs them: the name that it tries first, and the link in
+# Debian's -dev package. A machine's own versions may need a newer OpenSSL than the bundle has.
+LOADED_LATER = {"libcurl.so.4": "libcurl.so", "libldap-2.5.so.0": "libldap.so"}
 COMMON = Path("/usr/share/common-licenses")
 
 
@@ -103,6 +107,9 @@ def make_bundle(build: Path, target: Path) -> None:
     built = build / "bin/leveret"
     subprocess.run(["strip", "-o", binary, built], check=True)
     libraries = _libraries(built)
+    for name, link in LOADED_LATER.items():
+        path = Path(f"/usr/lib/{platform.machine()}-linux-gnu", link)
+        libraries = {name: path, **_libraries(path), **libraries}
     for name, path in libraries.items():
         shutil.copy(path.resolve(), shared / name)
     subprocess.run(["strip", shared / CXX_RUNTIME], check=True)
