@@ -27,6 +27,7 @@ add_library(leveret_app STATIC
     test_broker/test_broker.cc
     test_broker/test_dispatcher.cc
     test_broker/test_files.cc
+    test_broker/test_network.cc
     test_broker/test_nodes.cc
     test_broker/test_server.cc
     test_broker/test_settings.cc
@@ -135,6 +136,8 @@ add_executable(leveret
     process/doctor_definitions.cc
     process/hidden_arguments.cc
     process/inspect.cc
+    process/kit_request.cc
+    process/kit_service.cc
     process/main.cc
     process/main_loop.cc
     process/pid_file.cc
@@ -144,7 +147,7 @@ add_executable(leveret
     process/service_manager.cc
     process/test_command.cc
     process/verify_backup.cc)
-leveret_optional(leveret KIT "test_command")
+leveret_optional(leveret KIT "test_command|/kit_")
 target_include_directories(leveret PRIVATE ${PROJECT_SOURCE_DIR})
 target_compile_definitions(leveret PRIVATE LEVERET_VERSION="${PROJECT_VERSION}")
 target_precompile_headers(leveret REUSE_FROM leveret_common_headers)

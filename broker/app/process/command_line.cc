@@ -122,6 +122,22 @@ void add_test_options(CLI::App& test, Options& options) {
         "--until-stdin-ends", options.test.until_input_ends, "also stop when standard input ends");
 }
 
+void add_kit_options(CLI::App& kit, Options& options) {
+    TestSettings& settings = options.test.settings;
+    kit.footer("It prints the variable LEVERET_KIT_URL, which makes tests use this kit.");
+    kit.add_option("--listen", settings.listen, "HOST[:PORT] instead of loopback; needs a token");
+    kit.add_option("--token", settings.token, "the token for tests, instead of a random one");
+    using Ends = std::pair<unsigned, unsigned>;
+    const auto take_ports = [&settings](const Ends& ends) {
+        if (ends.first > ends.second) throw CLI::ValidationError("--ports", "expected FIRST-LAST");
+        settings.ports = {.first = ends.first, .count = ends.second - ends.first + 1};
+    };
+    kit.add_option_function<Ends>("--ports", take_ports, "the ports that the test brokers may use")
+        ->type_name("FIRST-LAST")
+        ->delimiter('-')
+        ->check(CLI::Range(1, 65535).description(""));
+}
+
 /// Returns nothing if a --set is not KEY=VALUE.
 std::optional<ConfigArguments> config_arguments(const Options& options) {
     ConfigArguments result;
@@ -175,6 +191,8 @@ std::variant<CommandLine, int> parse_command_line(int argc, const char* const* a
         app.add_subcommand("tables", "print the known keys, routes, verbs and arguments as JSON");
     CLI::App* const test = app.add_subcommand("test", "run a broker for tests, with the test kit");
     add_test_options(*test, options);
+    CLI::App* const kit = app.add_subcommand("kit", "run test brokers for tests on other machines");
+    add_kit_options(*kit, options);
     if (argc > 1 && std::string_view(argv[1]) == "test") {
         const char* const* const end = argv + argc;
         const char* const* const dashes = std::find(argv, end, std::string_view("--"));
@@ -194,6 +212,7 @@ std::variant<CommandLine, int> parse_command_line(int argc, const char* const* a
     }
     std::optional<ConfigArguments> arguments = config_arguments(options);
     if (!arguments) return kConfigExitCode;
+    if (kit->parsed()) return CommandLine{CommandLine::Verb::kit, {}, false, options.test};
     if (test->parsed()) {
         options.test.settings.definitions = options.definitions;
         options.test.settings.config_file = options.file;

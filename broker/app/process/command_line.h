@@ -11,12 +11,13 @@
 namespace lvt::broker {
 
 struct CommandLine {
-    enum class Verb { serve, config, doctor, files, inspect, tables, test, verify };
+    enum class Verb { serve, config, doctor, files, inspect, tables, test, kit, verify };
 
     Verb verb = Verb::serve;
     ConfigArguments arguments;
     /// `config`, `inspect` or `verify` prints JSON.
     bool json = false;
+    /// For `kit`, this has the address, the token and the ports.
     TestArguments test = {};
     VerifyArguments verify = {};
     InspectArguments inspect = {};

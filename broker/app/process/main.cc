@@ -3,6 +3,7 @@
 #include "broker/app/process/command_line.h"
 #include "broker/app/process/doctor.h"
 #include "broker/app/process/hidden_arguments.h"
+#include "broker/app/process/kit_service.h"
 #include "broker/app/process/rabbitmq_server.h"
 #include "broker/app/process/serve.h"
 #include "broker/app/process/tables.h"
@@ -119,11 +120,13 @@ int run(int argc, char** argv) {
         fmt::print("{}\n", lvt::broker::tables_as_json());
         return 0;
     }
-    if (line.verb == lvt::broker::CommandLine::Verb::test) {
+    const bool is_kit = line.verb == lvt::broker::CommandLine::Verb::kit;
+    if (is_kit || line.verb == lvt::broker::CommandLine::Verb::test) {
 #ifdef LEVERET_WITHOUT_KIT
         fmt::print(stderr, "leveret: {}\n", lvt::broker::missing_part("LEVERET_KIT"));
         return lvt::broker::kConfigExitCode;
 #else
+        if (is_kit) return lvt::broker::run_kit_service(line.test.settings);
         return lvt::broker::run_test_command(line.test);
 #endif
     }

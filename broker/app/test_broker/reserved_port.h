@@ -17,6 +17,7 @@ public:
     [[nodiscard]] static Result<ReservedPort> reserve(const ListenAddress& address);
 
     std::uint16_t port() const { return port_; }
+    int socket() const { return socket_.get(); }
     /// A shared port can be bound by a listener with SO_REUSEADDR, such as the node's.
     void set_shared(bool shared) const;
 

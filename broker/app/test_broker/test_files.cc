@@ -1,12 +1,15 @@
 #include "broker/app/test_broker/test_files.h"
 
+#include <arpa/inet.h>
 #include <fmt/format.h>
 #include <openssl/evp.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
 #include <cstdlib>
+#include <fstream>
 #include <memory>
+#include <sstream>
 #include <system_error>
 #include <utility>
 #include <vector>
@@ -48,6 +51,11 @@ bool issue_certificate(
     return X509_sign(made, issuer.key.get(), EVP_sha256()) > 0;
 }
 
+bool is_numeric_host(const std::string& host) {
+    in_addr address{};
+    return host.contains(':') || ::inet_pton(AF_INET, host.c_str(), &address) == 1;
+}
+
 /// `key` may be null.
 bool write_pem_file(const std::filesystem::path& file, X509* certificate, EVP_PKEY* key) {
     const std::unique_ptr<BIO, decltype(&BIO_free)> out(BIO_new_file(file.c_str(), "w"), BIO_free);
@@ -72,14 +80,20 @@ TestFiles::~TestFiles() {
     if (!directory_.empty()) std::filesystem::remove_all(directory_, ignored);
 }
 
-std::filesystem::path TestFiles::make_ctl_directory(unsigned node) const {
-    std::filesystem::path made = directory_ / std::to_string(node);
+std::filesystem::path TestFiles::make_directory(unsigned number) const {
+    std::filesystem::path made = directory_ / std::to_string(number);
     std::error_code error;
     if (directory_.empty() || !std::filesystem::create_directory(made, error)) return {};
     return made;
 }
 
-Result<void> TestFiles::make_certificates(const std::string& address) const {
+std::string TestFiles::ca_certificate() const {
+    std::ostringstream text;
+    text << std::ifstream(ca_file()).rdbuf();
+    return text.str();
+}
+
+Result<void> TestFiles::make_certificates(const std::string& host) const {
     if (directory_.empty())
         return Error{ErrorKind::io, "tls: no temporary directory can be made; set TMPDIR"};
     const TestIdentity authority;
@@ -88,8 +102,9 @@ Result<void> TestFiles::make_certificates(const std::string& address) const {
         {NID_basic_constraints, "critical,CA:TRUE"},
         {NID_key_usage, "critical,keyCertSign"},
         {NID_subject_key_identifier, "hash"}};
+    const char* const kind = is_numeric_host(host) ? "IP" : "DNS";
     const CertificateExtensions of_server{
-        {NID_subject_alt_name, fmt::format("DNS:localhost,IP:127.0.0.1,IP:::1,IP:{}", address)},
+        {NID_subject_alt_name, fmt::format("DNS:localhost,IP:127.0.0.1,IP:::1,{}:{}", kind, host)},
         {NID_ext_key_usage, "serverAuth"},
         {NID_authority_key_identifier, "keyid"}};
     if (issue_certificate(authority, authority, "Leveret test CA", of_authority) &&

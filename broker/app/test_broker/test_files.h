@@ -17,11 +17,13 @@ public:
     TestFiles(const TestFiles&) = delete;
     TestFiles& operator=(const TestFiles&) = delete;
 
-    /// Creates the directory for a node's control socket. Returns an empty path if that fails.
-    std::filesystem::path make_ctl_directory(unsigned node) const;
-    /// Writes a new CA's certificate, and a server's certificate for loopback and for `address`.
-    [[nodiscard]] Result<void> make_certificates(const std::string& address) const;
+    /// Creates a subdirectory, as for a node's control socket. Returns an empty path if that fails.
+    std::filesystem::path make_directory(unsigned number) const;
+    /// Writes a new CA's certificate, and a server's certificate for loopback and for `host`.
+    [[nodiscard]] Result<void> make_certificates(const std::string& host) const;
     std::filesystem::path ca_file() const { return directory_ / "ca.pem"; }
+    /// Returns the content of ca_file().
+    std::string ca_certificate() const;
     /// This file has the server's certificate and its key.
     std::filesystem::path server_file() const { return directory_ / "server.pem"; }
 

@@ -80,16 +80,16 @@ struct TestNodes::Node {
     std::unique_ptr<Application> application;
 };
 
-TestNodes::TestNodes(testkit::Kit& kit, LogSink& log) : kit_(kit), log_(log) {}
+TestNodes::TestNodes(testkit::Kit& kit, TestNetwork& network, LogSink& log)
+    : kit_(kit), network_(network), log_(log) {}
 
 TestNodes::~TestNodes() {
     for (const auto& node : nodes_) halt(*node, true);
 }
 
-Result<void> TestNodes::open(
-    const TestSettings& settings, const std::string& host, const TestFiles& files) {
-    const auto reserve = [](Node& node, ListenAddress& address) -> Result<void> {
-        Result<ReservedPort> reserved = ReservedPort::reserve(address);
+Result<void> TestNodes::open(const TestSettings& settings, const TestFiles& files) {
+    const auto keep =
+        [](Node& node, ListenAddress& address, Result<ReservedPort> reserved) -> Result<void> {
         if (reserved.has_error()) return std::move(reserved).error();
         address.port = reserved->port();
         node.ports.push_back(std::move(*reserved));
@@ -100,21 +100,23 @@ Result<void> TestNodes::open(
         Node& node = *nodes_.emplace_back(std::make_unique<Node>(log_, clock_));
         if (settings.nodes == 1) break;
         ListenAddress address{"127.0.0.1", 0};
-        LVT_TRY(reserve(node, address));
+        LVT_TRY(keep(node, address, ReservedPort::reserve(address)));
         peers.ports.push_back(address.port);
     }
     for (unsigned i = 0; i < size(); ++i) {
         Node& node = *nodes_[i];
-        Result<Config> config = test_node_config(settings, host, i, peers);
+        Result<Config> config = test_node_config(settings, network_.host(), i, peers);
         if (config.has_error()) return std::move(config).error();
         node.config = std::move(*config);
         node.is_embedded = settings.is_embedded;
         if (settings.tls) use_tls(node.config, files);
-        node.status.ctl_dir = files.make_ctl_directory(i).string();
+        node.status.ctl_dir = files.make_directory(i).string();
         for (ListenAddress* const address : client_addresses(node.config))
-            LVT_TRY(reserve(node, *address));
-        node.status.management_url = local_http_url(*node.config.management.listener);
-        node.status.feature_urls = feature_urls(node.config);
+            LVT_TRY(keep(node, *address, network_.reserve(*address)));
+        node.status.management_url =
+            network_.public_url(local_http_url(*node.config.management.listener));
+        for (const auto& [key, url] : feature_urls(node.config))
+            node.status.feature_urls[key] = network_.public_url(url);
     }
     for (const std::string& line : config().warnings) log_.write(LogLevel::warning, line);
     for (unsigned i = 0; i < size(); ++i) LVT_TRY(launch(i));
@@ -183,7 +185,7 @@ Result<void> TestNodes::launch(unsigned index) {
     const std::lock_guard lock(mutex_);
     node.application = std::move(*started);
     node.status.name = node.application->config().node_name;
-    node.status.amqp_url = local_amqp_url(*node.application);
+    node.status.amqp_url = network_.public_url(local_amqp_url(*node.application));
     return {};
 }
 

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "broker/app/test_broker/test_files.h"
+#include "broker/app/test_broker/test_network.h"
 #include "broker/app/test_broker/test_settings.h"
 #include "leveret/broker.h"
 #include "protocol/base/clock.h"
@@ -43,16 +44,15 @@ struct TestNodeStatus {
 /// Any thread but those of the nodes may call it. A node index must be below size().
 class TestNodes {
 public:
-    /// Both arguments must outlive it.
-    TestNodes(testkit::Kit& kit, LogSink& log);
+    /// The arguments must outlive it.
+    TestNodes(testkit::Kit& kit, TestNetwork& network, LogSink& log);
     /// Crashes all nodes. Requires that no call is in progress.
     ~TestNodes();
     TestNodes(const TestNodes&) = delete;
     TestNodes& operator=(const TestNodes&) = delete;
 
     /// Creates and starts the nodes, and returns when clients can connect to all of them.
-    [[nodiscard]] Result<void> open(
-        const TestSettings& settings, const std::string& host, const TestFiles& files);
+    [[nodiscard]] Result<void> open(const TestSettings& settings, const TestFiles& files);
     /// Ends all present and later waits.
     void close();
 
@@ -92,6 +92,7 @@ private:
     bool poll(Milliseconds timeout, const std::function<bool()>& is_done);
 
     testkit::Kit& kit_;
+    TestNetwork& network_;
     LogSink& log_;
     SystemClock clock_;
     /// It is held during a start or a stop, and is locked before mutex_.

@@ -4,10 +4,7 @@
 #include "broker/app/test_broker/api_checks.h"
 #include "broker/app/test_broker/test_files.h"
 #include "broker/service/http_service.h"
-#include "protocol/base/random.h"
 #include "protocol/base/text.h"
-
-#include <fmt/format.h>
 
 #include <chrono>
 #include <cstdio>
@@ -22,14 +19,6 @@ namespace {
 
 /// Each call in progress has a thread.
 constexpr std::size_t kTestCallsMax = 256;
-
-/// The time that it takes does not depend on where the texts differ.
-bool is_same_token(std::string_view given, std::string_view token) {
-    unsigned difference = given.size() == token.size() ? 0 : 1;
-    for (std::size_t i = 0; i < given.size(); ++i)
-        difference |= static_cast<unsigned char>(given[i] ^ token[i % token.size()]);
-    return difference == 0;
-}
 
 testkit::KitOptions kit_options(const TestSettings& settings, const Config& config) {
     testkit::KitOptions options;
@@ -47,14 +36,12 @@ testkit::KitOptions kit_options(const TestSettings& settings, const Config& conf
 
 class TestServer::Parts final : public http::Handler {
 public:
-    Parts(const TestSettings& settings, const Config& config, LogSink& log)
+    Parts(const TestSettings& settings, const std::string& host, const Config& config, LogSink& log)
         : log_(log),
-          token_(settings.token),
+          token_(settings.token.empty() ? random_test_token() : settings.token),
+          network_(host, settings),
           kit_(kit_options(settings, config)),
-          nodes_(kit_, log) {
-        SystemRandom random;
-        if (token_.empty()) token_ = fmt::format("{:016x}{:016x}", random.next(), random.next());
-    }
+          nodes_(kit_, network_, log) {}
     ~Parts() override {
         if (service_) service_->stop();
         kit_.close();
@@ -67,26 +54,31 @@ public:
     Parts& operator=(const Parts&) = delete;
 
     Result<void> open(const TestSettings& settings, const ListenAddress& address) {
-        if (settings.tls) LVT_TRY(files_.make_certificates(address.host));
-        LVT_TRY(nodes_.open(settings, address.host, files_));
+        if (settings.tls) LVT_TRY(files_.make_certificates(network_.public_host()));
+        LVT_TRY(nodes_.open(settings, files_));
         const Config& config = nodes_.config();
         const auto on_fatal = [this](const Error& error) {
             log_.log(LogLevel::critical, "the test kit's server stops: {}", error.message);
         };
-        ports_.listener = address;
+        const Result<ReservedPort> reserved = network_.reserve(address);
+        if (reserved.has_error()) return reserved.error();
+        const std::uint16_t port = reserved->port();
+        ports_.listener = {address.host, port};
         service_ = std::make_unique<HttpService>(
             HttpService::Parts{config, loop_, clock_, log_, on_fatal},
             HttpService::Ports{"test", ports_, {}, {}, false});
         LVT_TRY(service_->bind());
-        const std::uint16_t port = service_->all().front()->port();
         boost::json::object facts{
-            {"http_url", "http://" + local_authority(address.host, port)},
+            {"http_url", network_.public_url("http://" + local_authority(address.host, port))},
             {"token", token_},
             {"user", config.default_user.name},
             {"password", config.default_user.password},
             {"vhost", config.default_user.vhost},
             {"like", settings.like}};
-        if (settings.tls) facts["ca_file"] = files_.ca_file().string();
+        if (settings.tls) {
+            facts["ca_file"] = files_.ca_file().string();
+            facts["ca_certificate"] = files_.ca_certificate();
+        }
         dispatcher_.emplace(kit_, nodes_, std::move(facts));
         http::ServerOptions options;
         // A test that waits in a debugger keeps its connection.
@@ -149,6 +141,7 @@ private:
     SystemClock clock_;
     std::string token_;
     TestFiles files_;
+    TestNetwork network_;
     testkit::Kit kit_;
     TestNodes nodes_;
     std::optional<TestDispatcher> dispatcher_;
@@ -168,7 +161,7 @@ Result<std::unique_ptr<TestServer>> TestServer::start(const TestSettings& settin
     const Result<Config> config = test_node_config(lenient, address->host, 0, {});
     if (config.has_error()) return config.error();
     LVT_TRY(check_definition_files(config->load_definitions));
-    auto parts = std::make_unique<Parts>(settings, *config, log);
+    auto parts = std::make_unique<Parts>(settings, address->host, *config, log);
     LVT_TRY(parts->open(settings, *address));
     return std::unique_ptr<TestServer>(new TestServer(std::move(parts)));
 }

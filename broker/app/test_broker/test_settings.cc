@@ -6,6 +6,7 @@
 #include "broker/config/values.h"
 #include "broker/net/io/socket_address.h"
 #include "broker/testkit/words.h"
+#include "protocol/base/random.h"
 
 #include <fmt/format.h>
 
@@ -136,6 +137,18 @@ Result<ListenAddress> check_test_settings(const TestSettings& settings) {
         if (parse_listen_address(text, address).empty()) return address;
     return wrong_setting(
         "--listen: expected a numeric address with an optional port, got '{}'", settings.listen);
+}
+
+std::string random_test_token() {
+    SystemRandom random;
+    return fmt::format("{:016x}{:016x}", random.next(), random.next());
+}
+
+bool is_same_token(std::string_view given, std::string_view token) {
+    unsigned difference = given.size() == token.size() ? 0 : 1;
+    for (std::size_t i = 0; i < given.size(); ++i)
+        difference |= static_cast<unsigned char>(given[i] ^ token[i % token.size()]);
+    return difference == 0;
 }
 
 testkit::Profile test_profile(const TestSettings& settings, const Config& config) {

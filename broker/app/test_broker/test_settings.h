@@ -8,10 +8,19 @@
 #include <cstdint>
 #include <filesystem>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
 namespace lvt::broker {
+
+struct TestPortRange {
+    unsigned first = 0;
+    /// With 0, the system chooses among all ports.
+    unsigned count = 0;
+    /// The search for a free port starts at this offset, modulo `count`.
+    unsigned next = 0;
+};
 
 struct TestSettings {
     /// The profile is "rabbitmq", "3.13", "4.2" or "leveret".
@@ -28,6 +37,9 @@ struct TestSettings {
     std::vector<std::pair<std::string, std::string>> set;
     /// The form is "HOST" or "HOST:PORT". If it is empty, everything listens on loopback.
     std::string listen;
+    TestPortRange ports;
+    /// If it is set, the URLs name this host instead of the address in `listen`.
+    std::string public_host;
     /// If it is empty, the token is random.
     std::string token;
     /// This limits the memory of the record. 0 stands for the default.
@@ -39,6 +51,10 @@ struct TestSettings {
 /// Checks the settings other than configuration keys, and returns the address of the kit's own
 /// HTTP server. All other listeners use its host.
 [[nodiscard]] Result<ListenAddress> check_test_settings(const TestSettings& settings);
+
+[[nodiscard]] std::string random_test_token();
+/// The time that it takes does not depend on where the texts differ. `token` must not be empty.
+[[nodiscard]] bool is_same_token(std::string_view given, std::string_view token);
 
 /// `config` is that of any node.
 [[nodiscard]] testkit::Profile test_profile(const TestSettings& settings, const Config& config);
