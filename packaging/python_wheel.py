@@ -1,4 +1,5 @@
-"""Makes the wheel `leveret`: the build back end that pyproject.toml names.
+"""Makes the wheels `leveret`, with the binary for this platform and without it
+for all others. It is the build back end that pyproject.toml names.
 
     python3 packaging/python_wheel.py DIRECTORY
 
@@ -40,7 +41,6 @@ Summary: A message broker for AMQP 0-9-1, and a fresh one for each test
 License: Apache-2.0
 Requires-Python: >=3.8
 Classifier: Framework :: Pytest
-Classifier: Operating System :: POSIX :: Linux
 Description-Content-Type: text/markdown
 
 {(SOURCES.parent / "README.md").read_text()}"""
@@ -65,7 +65,7 @@ class Wheel:
     def add_tree(self, directory: Path, prefix: str) -> None:
         for path in sorted(directory.rglob("*")):
             if path.is_file() and "__pycache__" not in path.parts:
-                self.add(f"{prefix}/{path.relative_to(directory)}",
+                self.add(f"{prefix}/{path.relative_to(directory).as_posix()}",
                          path.read_bytes(), bool(path.stat().st_mode & 0o100))
 
     def close(self, information: str) -> None:
@@ -90,28 +90,39 @@ def prepare_metadata_for_build_wheel(
     return directory.name
 
 
+def write_wheel(directory: str, bundle: Path | None) -> str:
+    """Without a bundle, the wheel is for any platform. pip prefers one that fits better."""
+    tag = "py3-none-any"
+    if bundle:
+        glibc = "_".join(map(str, needed_glibc(bundle)))
+        tag = f"py3-none-manylinux_{glibc}_{platform.machine()}"
+    name = f"leveret-{version()}-{tag}.whl"
+    wheel = Wheel(Path(directory, name))
+    wheel.add_tree(SOURCES, "leveret")
+    if bundle:
+        wheel.add_tree(bundle / "bin", "leveret/bin")
+        wheel.add_tree(bundle / "licenses", f"{information()}/licenses")
+    else:
+        wheel.add(f"{information()}/licenses/leveret", (ROOT / "LICENSE").read_bytes())
+    wheel.add(f"{information()}/METADATA", metadata().encode())
+    wheel.add(f"{information()}/WHEEL", (
+        f"Wheel-Version: 1.0\nGenerator: leveret\nRoot-Is-Purelib: {str(not bundle).lower()}\n"
+        f"Tag: {tag}\n").encode())
+    wheel.add(f"{information()}/entry_points.txt", ENTRY_POINTS.encode())
+    wheel.close(information())
+    return name
+
+
 def build_wheel(wheel_directory: str,
                 config_settings: dict[str, Any] | None = None,
                 metadata_directory: str | None = None) -> str:
     del config_settings, metadata_directory
+    if platform.system() != "Linux":
+        return write_wheel(wheel_directory, None)
     build = build_directory()
     with tempfile.TemporaryDirectory() as scratch:
-        bundle = Path(scratch)
-        make_bundle(build, bundle)
-        glibc = "_".join(map(str, needed_glibc(bundle)))
-        tag = f"py3-none-manylinux_{glibc}_{platform.machine()}"
-        name = f"leveret-{version()}-{tag}.whl"
-        wheel = Wheel(Path(wheel_directory, name))
-        wheel.add_tree(SOURCES, "leveret")
-        wheel.add_tree(bundle / "bin", "leveret/bin")
-        wheel.add_tree(bundle / "licenses", f"{information()}/licenses")
-        wheel.add(f"{information()}/METADATA", metadata().encode())
-        wheel.add(f"{information()}/WHEEL", (
-            "Wheel-Version: 1.0\nGenerator: leveret\nRoot-Is-Purelib: false\n"
-            f"Tag: {tag}\n").encode())
-        wheel.add(f"{information()}/entry_points.txt", ENTRY_POINTS.encode())
-        wheel.close(information())
-    return name
+        make_bundle(build, Path(scratch))
+        return write_wheel(wheel_directory, Path(scratch))
 
 
 def build_sdist(sdist_directory: str,
@@ -134,4 +145,5 @@ def build_sdist(sdist_directory: str,
 
 if __name__ == "__main__":
     Path(sys.argv[1]).mkdir(parents=True, exist_ok=True)
+    print(Path(sys.argv[1], write_wheel(sys.argv[1], None)))
     print(Path(sys.argv[1], build_wheel(sys.argv[1])))

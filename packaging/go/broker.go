@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"net/url"
 	"os"
-	"os/exec"
 	"time"
 	"unicode/utf8"
 )
@@ -72,8 +71,8 @@ type Node struct {
 func Start(t T, options Options) *Broker {
 	t.Helper()
 	broker := &Broker{Timeout: defaultTimeout, t: t}
-	child := &process{}
-	if err := child.start(options, broker); err != nil {
+	end, err := start(options, broker)
+	if err != nil {
 		t.Fatalf("%v", err)
 	}
 	for _, node := range broker.Nodes {
@@ -89,7 +88,7 @@ func Start(t T, options Options) *Broker {
 			t.Logf("%s", broker.Report())
 		}
 		// The log of a test that passes is hidden, and warnings must not be.
-		if output := child.end(); options.Log {
+		if output := end(); options.Log {
 			t.Logf("%s", output)
 		} else {
 			fmt.Fprint(os.Stderr, output)
@@ -324,7 +323,7 @@ func (node *Node) Ctl(words ...string) string {
 		t.Fatalf("ctl needs a writable temporary directory; set TMPDIR")
 	}
 	command := append([]string{"ctl", "--data-dir", node.CtlDir}, words...)
-	output, err := exec.Command(program(), command...).CombinedOutput()
+	output, err := run(command)
 	if err != nil {
 		t.Fatalf("ctl: %v: %s", err, output)
 	}

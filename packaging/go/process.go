@@ -72,39 +72,46 @@ func program() string {
 	return "leveret"
 }
 
-// process is the program `leveret test`. It ends with its parent at the latest.
-type process struct {
-	command *exec.Cmd
-	errors  bytes.Buffer
-}
-
-// start reads the start-up line into the broker.
-func (child *process) start(options Options, broker *Broker) error {
-	child.command = exec.Command(program(), options.words()...)
-	child.command.Stderr = &child.errors
-	output, err := child.command.StdoutPipe()
+// start runs `leveret test`, here or at the kit, and reads its start-up line into the broker. The
+// function that it returns ends the program, and returns what that has written to standard error.
+// The program ends with this process at the latest.
+func start(options Options, broker *Broker) (func() string, error) {
+	if os.Getenv(kitVariable) != "" {
+		return startAttached(options, broker)
+	}
+	var errors bytes.Buffer
+	command := exec.Command(program(), options.words()...)
+	command.Stderr = &errors
+	output, err := command.StdoutPipe()
 	if err == nil {
-		err = child.command.Start()
+		err = command.Start()
 	}
 	if err != nil {
-		return fmt.Errorf("%w; put leveret on PATH, or its path into the variable LEVERET", err)
+		return nil, fmt.Errorf("%w; put leveret on PATH or its path into the variable LEVERET, "+
+			"or run `leveret kit` in a container and set %s to its URL", err, kitVariable)
+	}
+	end := func() string {
+		// Both calls fail only if the process has ended by itself, which its output then explains.
+		_ = command.Process.Signal(syscall.SIGTERM)
+		_ = command.Wait()
+		return errors.String()
 	}
 	line, err := bufio.NewReader(output).ReadBytes('\n')
 	if err == nil {
 		err = json.Unmarshal(line, broker)
 	}
 	if err != nil {
-		return fmt.Errorf("the test broker did not start: %s", child.end())
+		return nil, fmt.Errorf("the test broker did not start: %s", end())
 	}
-	return nil
+	return end, nil
 }
 
-// end returns what the process has written to standard error.
-func (child *process) end() string {
-	// Both calls fail only if the process has ended by itself, which its output then explains.
-	_ = child.command.Process.Signal(syscall.SIGTERM)
-	_ = child.command.Wait()
-	return child.errors.String()
+// run runs `leveret ctl`, here or at the kit, and returns its output and its errors.
+func run(words []string) ([]byte, error) {
+	if os.Getenv(kitVariable) != "" {
+		return runAttached(words)
+	}
+	return exec.Command(program(), words...).CombinedOutput()
 }
 
 // The client ignores proxy variables, and never repeats a request on another connection.

@@ -1,10 +1,23 @@
 // Both kinds of broker run the bundled program as a child process.
 'use strict';
 
+const fs = require('node:fs');
 const path = require('node:path');
 
-/** The path of the program `leveret` that this package brings. */
-const binary = path.join(__dirname, 'bin', 'leveret');
+const { KIT_VARIABLE } = require('./attachment.js');
+
+const PLATFORM_PACKAGE = `leveret-${process.platform}-${process.arch}`;
+
+/** Returns the path of the program `leveret`, which is in this package or in the platform's. */
+function program() {
+    const others = require.resolve.paths(PLATFORM_PACKAGE) ?? [];
+    const found = [__dirname, ...others.map(folder => path.join(folder, PLATFORM_PACKAGE))]
+        .map(folder => path.join(folder, 'bin', 'leveret')).find(file => fs.existsSync(file));
+    if (found) return found;
+    throw new Error(`the package ${PLATFORM_PACKAGE} with the program leveret is not installed. ` +
+        `For tests, run \`leveret kit\` in a container, and set ${KIT_VARIABLE} to its URL ` +
+        '(docs/testing.md)');
+}
 
 /**
  * Sets whether the child keeps this process from ending.
@@ -19,4 +32,4 @@ function hold(child, held) {
     }
 }
 
-module.exports = { binary, hold };
+module.exports = { hold, program };

@@ -17,7 +17,7 @@ export interface Broker {
 /** Resolves when clients can connect. The broker ends with stop(), or with this process. */
 export function start(options?: Options): Promise<Broker>;
 
-/** The path of the program `leveret` that this package brings. */
+/** The path of the program `leveret`. It is empty if there is none for this platform. */
 export const binary: string;
 
 declare global {

@@ -9,7 +9,8 @@ const { text } = require('node:stream/consumers');
 const { setTimeout: delay } = require('node:timers/promises');
 const { promisify } = require('node:util');
 
-const { binary, hold } = require('./child.js');
+const { Attachment, isAttached } = require('./attachment.js');
+const { hold, program } = require('./child.js');
 const { exactJson } = require('./kit_checks.js');
 
 /** The end of the process's standard error is kept, up to this many characters. */
@@ -36,6 +37,39 @@ function parse(content) {
     }
 }
 
+/** `leveret test` as a child process, with the members of an Attachment. */
+class ChildKit {
+    /**
+     * @param {string[]} words
+     * @param {(line: string) => void} onLine
+     */
+    constructor(words, onLine) {
+        // A process group of its own keeps Ctrl-C in a debugger from ending the broker.
+        this._child =
+            spawn(program(), words, { stdio: ['ignore', 'pipe', 'pipe'], detached: true });
+        readline.createInterface({ input: this._child.stderr }).on('line', onLine);
+        this.ended = once(this._child, 'close');
+        this.ended.catch(() => {}); // The result reports the error.
+        this.result = this._started();
+    }
+
+    /** @returns {Promise<any>} The start-up line, or undefined if there is none. */
+    async _started() {
+        for await (const line of readline.createInterface({ input: this._child.stdout })) {
+            this._child.stdout.resume();
+            hold(this._child, false);
+            return JSON.parse(line);
+        }
+        await this.ended;
+    }
+
+    async close() {
+        hold(this._child, true);
+        this._child.kill('SIGTERM');
+        await this.ended;
+    }
+}
+
 class KitProcess {
     /** @param {string[]} options */
     constructor(options) {
@@ -43,32 +77,20 @@ class KitProcess {
         /** @type {any} */
         this.description = undefined;
         this._errors = '';
-        // A process group of its own keeps Ctrl-C in a debugger from ending the broker.
-        this._child = spawn(binary, ['test', ...options],
-            { stdio: ['ignore', 'pipe', 'pipe'], detached: true });
-        this._child.stderr.setEncoding('utf8').on('data', (/** @type {string} */ output) => {
-            if (options.includes('--log')) process.stderr.write(output);
-            this._errors = (this._errors + output).slice(-ERRORS_LENGTH_MAX);
-        });
-        readline.createInterface({ input: this._child.stderr }).on('line', line => {
-            if (line.startsWith('leveret: warning: ') && !options.includes('--log')) {
+        /** @type {Promise<void> | undefined} */
+        this._closing = undefined;
+        this._command = new (isAttached() ? Attachment : ChildKit)(['test', ...options], line => {
+            if (options.includes('--log') || line.startsWith('leveret: warning: ')) {
                 process.stderr.write(`${line}\n`);
             }
+            this._errors = `${this._errors}${line}\n`.slice(-ERRORS_LENGTH_MAX);
         });
-        this._gone = once(this._child, 'close');
-        this._gone.catch(() => {}); // started() reports the error.
     }
 
     /** Resolves when clients can connect. */
     async started() {
-        for await (const line of readline.createInterface({ input: this._child.stdout })) {
-            this.description = JSON.parse(line);
-            this._child.stdout.resume();
-            hold(this._child, false);
-            return;
-        }
-        await this._gone;
-        throw new Error(`the test broker did not start\n${this._errors}`);
+        this.description = await this._command.result;
+        if (!this.description) throw new Error(`the test broker did not start\n${this._errors}`);
     }
 
     /**
@@ -108,19 +130,16 @@ class KitProcess {
      * @param {unknown} error
      */
     async _explain(error) {
-        const ended = await Promise.race([this._gone, delay(1000)]);
+        const ended = await Promise.race([this._command.ended, delay(1000)]);
         if (!ended) return `the test broker does not reply: ${error}`;
-        return `the test broker has ended with status ${ended[0] ?? ended[1]}\n${this._errors}`;
+        const status = ended.length > 0 ? ` with status ${ended[0] ?? ended[1]}` : '';
+        return `the test broker has ended${status}\n${this._errors}`;
     }
 
     /** Resolves when the process has ended. */
     async close() {
-        if (!this.closed) {
-            this.closed = true;
-            hold(this._child, true);
-            this._child.kill('SIGTERM');
-        }
-        await this._gone;
+        this.closed = true;
+        await (this._closing ??= this._command.close());
     }
 }
 
@@ -133,8 +152,13 @@ async function runCtl(directory, words) {
     if (!directory) {
         throw new KitError('ctl needs a writable temporary directory; set TMPDIR', 'unavailable');
     }
-    const running = promisify(execFile)(
-        binary, ['ctl', '--data-dir', directory, ...words], { maxBuffer: Infinity });
+    const all = ['ctl', '--data-dir', directory, ...words];
+    if (isAttached()) {
+        const { status, output, errors } = await new Attachment(all).result;
+        if (status !== 0) throw new KitError(`ctl ended with ${status}: ${output}${errors}`, 'ctl');
+        return output;
+    }
+    const running = promisify(execFile)(program(), all, { maxBuffer: Infinity });
     running.child.stdin?.end();
     const { stdout } = await running.catch(error => {
         throw new KitError(`ctl ended with ${error.code}: ${error.stdout}${error.stderr}`, 'ctl');

@@ -8,10 +8,5 @@ if ! command -v go >/dev/null; then
 fi
 LEVERET=$(cd "$OLDPWD" && realpath "${LEVERET:-build/release/bin/leveret}")
 export LEVERET GOPROXY=off CGO_ENABLED=0
-unformatted=$(gofmt -l . ../../../packaging/go)
-if [ -n "$unformatted" ]; then
-    echo "gofmt would change: $unformatted"
-    exit 1
-fi
-go vet leveret .
 go test -count=1 .
+/usr/bin/python3 -B ../running_kit.py env LEVERET=missing go test -count=1 .

@@ -23,6 +23,8 @@ if(LEVERET_SHARED)
         PROPERTIES FIXTURES_REQUIRED debian_package)
 endif()
 packaging_test(wheel python_wheel)
+leveret_python_test(packaging.bundle test_bundle ${common})
+set_tests_properties(packaging.bundle PROPERTIES FIXTURES_REQUIRED wheel_package)
 packaging_test(npm npm_package)
 packaging_test(jar java_package)
 

@@ -3,6 +3,7 @@
 import os
 import shutil
 import subprocess
+import sys
 import tempfile
 import unittest
 import zipfile
@@ -10,6 +11,9 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 from install_page import ROOT, blocks
+
+sys.path.append(str(ROOT / "tests/kit"))
+from running_kit import running_kit  # noqa: E402
 
 PACKAGES = Path(os.environ["PACKAGES"])
 LIBRARIES = [f"/usr/share/java/{name}.jar" for name in (
@@ -31,12 +35,13 @@ class JarTest(unittest.TestCase):
         subprocess.run(["javac", f"-J{BRIEF}", "-cp", cls.path, "-d", ".", "ShopTest.java",
                         ROOT / "tests/kit/KitTest.java"], cwd=cls.directory, check=True)
 
-    def junit(self, *classes):
+    def junit(self, *classes, options=(), **environment):
         return subprocess.run(
-            ["java", BRIEF, "-cp", self.path, "org.junit.platform.console.ConsoleLauncher",
+            ["java", BRIEF, *options, "-cp", self.path,
+             "org.junit.platform.console.ConsoleLauncher",
              "--disable-ansi-colors", *(f"--select-class={name}" for name in classes)],
             env={**os.environ, "XDG_CACHE_HOME": str(self.directory / "cache"),
-                 "SCENARIOS": str(ROOT / "tests/kit/scenarios.json")},
+                 "SCENARIOS": str(ROOT / "tests/kit/scenarios.json"), **environment},
             cwd=self.directory, text=True, check=False, timeout=500,
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
 
@@ -46,6 +51,13 @@ class JarTest(unittest.TestCase):
         for name in ("waitsWhileBlocked", "isResetAfterEachTest", "outlive a crash"):
             self.assertIn(name, done.stdout)
         self.assertEqual(1, len(list(self.directory.glob("cache/leveret/*/leveret"))))
+
+    def test_a_platform_without_a_program_attaches(self):
+        elsewhere = ["-Dos.arch=riscv64"]
+        self.assertIn("set LEVERET_KIT_URL", self.junit("ShopTest", options=elsewhere).stdout)
+        with running_kit() as url:
+            done = self.junit("leveret.KitTest", "ShopTest", options=elsewhere, LEVERET_KIT_URL=url)
+        self.assertEqual(0, done.returncode, done.stdout)
 
     def test_failures_explain_themselves(self):
         output = self.junit("leveret.KitTest$Failing").stdout

@@ -7,12 +7,16 @@ import os
 import select
 import shutil
 import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
 
 from install_page import ROOT, blocks
 from source_repository import leave_out_compiler, make_repository
+
+sys.path.append(str(ROOT / "tests/kit"))
+from running_kit import running_kit  # noqa: E402
 
 PACKAGES = Path(os.environ["PACKAGES"])
 # librabbitmq's tools are the client: no registry is asked.
@@ -66,16 +70,34 @@ require('leveret').start().then(broker => {
     console.log(broker._process.pid);
 });
 """
-HAS_NPM = shutil.which("npm") is not None
+STARTS_AT_THE_KIT = """
+const assert = require('node:assert');
+const { execFileSync } = require('node:child_process');
+const fs = require('node:fs');
+const leveret = require('leveret');
+(async () => {
+    const broker = await leveret.start({ settings: { default_vhost: 'shop' } });
+    execFileSync('amqp-declare-queue', [`--url=${broker.url}`, '--queue=q']);
+    await broker.stop();
+    assert.match(broker.log, /shop/);
+    await assert.rejects(leveret.start({ dataDir: 'data' }), /in memory/);
+    fs.mkdirSync('topology');
+    fs.writeFileSync('topology/a.json', '{"queues": [{"vhost": "/", "name": "audit"}]}');
+    const mq = await leveret.test({ definitions: 'topology' });
+    assert.ok(await mq.publish('', 'audit'));
+    process.env.LEVERET_KIT_URL = process.env.LEVERET_KIT_URL.replace('//', '//x');
+    await assert.rejects(leveret.test(), /token/);
+})();
+"""
 
 
-@unittest.skipUnless(shutil.which("node"), "node is not installed")
+@unittest.skipUnless(shutil.which("npm"), "npm is not installed")
 class NpmPackageTest(unittest.TestCase):
     def setUp(self) -> None:
         self.directory = Path(tempfile.mkdtemp(prefix="leveret-npm-"))
         self.addCleanup(shutil.rmtree, self.directory)
-        package, = PACKAGES.glob("leveret-*.tgz")
-        shutil.copy(package, self.directory)
+        for package in PACKAGES.glob("leveret-*.tgz"):
+            shutil.copy(package, self.directory)
         (self.directory / "package.json").write_text("{}\n")
 
     def run_command(self, *command: str | Path, **environment: str) -> str:
@@ -90,16 +112,22 @@ class NpmPackageTest(unittest.TestCase):
         return done.stdout
 
     def install(self) -> None:
-        """As the page has it; where there is no npm, as npm lays it out."""
-        if HAS_NPM:
-            command, = blocks("Node.js")
-            self.run_command("bash", "-euc", command.splitlines()[0])
-            return
-        target = self.directory / "node_modules/leveret"
-        target.mkdir(parents=True)
-        package, = self.directory.glob("*.tgz")
-        self.run_command("tar", "-C", target, "--strip-components=1",
-                         "-xf", package)
+        command, = blocks("Node.js")
+        self.run_command("bash", "-euc", "\n".join(command.splitlines()[:-1]))
+
+    def test_another_platform_installs_the_project_and_attaches(self) -> None:
+        self.install()
+        self.assertRegex(self.run_command("npx", "leveret", "--version"), r"^leveret \d")
+        self.run_command("npm", "ci", "--os=darwin", "--cpu=arm64")
+        self.assertEqual(["leveret"], [one.name for one in self.directory.glob("node_modules/l*")])
+        for call in ("test", "start"):
+            self.assertIn("set LEVERET_KIT_URL", self.run_command(
+                "node", "-e", f"require('leveret').{call}().catch(console.log)"))
+        shutil.copy(ROOT / "tests/kit/scenarios.test.mjs", self.directory)
+        with running_kit() as url:
+            self.run_command("node", "-e", STARTS_AT_THE_KIT, LEVERET_KIT_URL=url)
+            self.run_command("node", "--test", "scenarios.test.mjs", LEVERET_KIT_URL=url,
+                             SCENARIOS=str(ROOT / "tests/kit/scenarios.json"))
 
     def test_with_nodes_test_runner(self) -> None:
         self.install()
@@ -123,7 +151,6 @@ class NpmPackageTest(unittest.TestCase):
         with os.fdopen(gone):
             self.assertTrue(select.select([gone], [], [], 60)[0])
 
-    @unittest.skipUnless(HAS_NPM, "npm is not installed")
     def test_the_examples_of_the_manual(self) -> None:
         """TypeScript checks the package's types, and translates `await using`."""
         self.install()
@@ -142,7 +169,6 @@ class NpmPackageTest(unittest.TestCase):
         (self.directory / "page.test.js").write_text(example)
         self.run_command("node", "--test", "page.test.js", "kit.test.mjs")
 
-    @unittest.skipUnless(HAS_NPM, "npm is not installed")
     def test_from_source(self) -> None:
         repository = make_repository(self.directory / "source")
         self.run_command("npm", "install", f"git+file://{repository}",

@@ -19,8 +19,9 @@ import kombu  # type: ignore[import]
 from install_page import ROOT, blocks
 from source_repository import leave_out_compiler, make_repository
 
-sys.path.append(str(Path(__file__).resolve().parents[2] / "packaging"))
+sys.path += [str(ROOT / "packaging"), str(ROOT / "tests/kit")]
 import python_wheel  # noqa: E402
+from running_kit import running_kit  # noqa: E402
 
 PACKAGES = Path(os.environ["PACKAGES"])
 KILLED = """
@@ -94,8 +95,8 @@ class WheelTest(unittest.TestCase):
     def setUpClass(cls) -> None:
         cls.directory = Path(tempfile.mkdtemp(prefix="leveret-wheel-"))
         cls.addClassCleanup(shutil.rmtree, cls.directory)
-        wheel, = PACKAGES.glob("leveret-*.whl")
-        shutil.copy(wheel, cls.directory)
+        for wheel in PACKAGES.glob("leveret-*.whl"):
+            shutil.copy(wheel, cls.directory)
         # Debian's pytest and kombu are seen in there, no index is asked.
         cls.environment = {
             "PATH": "/usr/sbin:/usr/bin", "HOME": str(cls.directory),
@@ -146,9 +147,24 @@ class WheelTest(unittest.TestCase):
         said = self.run_command("env/bin/python -m pytest -q shop")
         self.assertIn("8 passed", said)
 
+    def test_another_platform_gets_a_wheel_that_attaches(self) -> None:
+        shutil.copytree(ROOT / "examples/shop", self.directory / "mac/shop")
+        self.run_command("env/bin/pip install --find-links . --target mac leveret "
+                         "--platform macosx_14_0_arm64 --only-binary :all:")
+        self.assertFalse((self.directory / "mac/leveret/bin").exists())
+        tests = "PYTHONPATH=mac /usr/bin/python3 -m pytest -q mac/shop"
+        self.assertIn("set LEVERET_KIT_URL", self.run_command(f"! {tests}"))
+        with running_kit() as url:
+            self.assertIn("8 passed", self.run_command(tests, LEVERET_KIT_URL=url))
+
+    def test_the_source_needs_no_build_on_another_platform(self) -> None:
+        with mock.patch("platform.system", return_value="Darwin"), \
+                tempfile.TemporaryDirectory() as scratch:
+            self.assertRegex(python_wheel.build_wheel(scratch), "-py3-none-any.whl$")
+
     def test_glibc_2_34_is_enough(self) -> None:
         """The tag comes from the symbols that the bundled files need."""
-        wheel, = PACKAGES.glob("leveret-*.whl")
+        wheel, = PACKAGES.glob("leveret-*-manylinux*.whl")
         self.assertIn("-manylinux_2_34_", wheel.name)
 
     def test_pytest_with_forks_settings_and_warnings_as_errors(self) -> None:
@@ -205,7 +221,7 @@ class WheelTest(unittest.TestCase):
             name = python_wheel.prepare_metadata_for_build_wheel(
                 str(self.directory))
         build.assert_not_called()
-        wheel, = self.directory.glob("leveret-*.whl")
+        wheel, = self.directory.glob("leveret-*-manylinux*.whl")
         with zipfile.ZipFile(wheel) as packed:
             for file in ("METADATA", "entry_points.txt"):
                 self.assertEqual(

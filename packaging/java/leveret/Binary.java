@@ -76,7 +76,9 @@ final class Binary {
         String platform = System.getProperty("os.name") + "-" + System.getProperty("os.arch");
         InputStream content = Binary.class.getResourceAsStream(platform + "/" + name);
         if (content == null) {
-            throw new IOException("this jar of Leveret has no program for " + platform);
+            throw new IOException("this jar of Leveret has no program for " + platform
+                + ". Run `leveret kit` in a container, and set " + Attachment.VARIABLE
+                + " to its URL (docs/testing.md)");
         }
         return content;
     }

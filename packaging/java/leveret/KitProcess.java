@@ -11,6 +11,8 @@ import java.io.UncheckedIOException;
 import java.net.HttpURLConnection;
 import java.net.Proxy;
 import java.net.URI;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -19,28 +21,37 @@ import java.util.concurrent.TimeUnit;
 
 /** The process {@code leveret test}, and calls of its JSON protocol. It ends with the JVM. */
 final class KitProcess {
-    private final Process process;
+    // Either the process is a child, or it runs at a kit.
+    private Process process;
+    private Attachment attachment;
     final Map<String, Object> description;
+    private final boolean showsLog;
     private final BufferedReader lines;
     private final StringBuffer lastOutput = new StringBuffer();
     private final CompletableFuture<Void> outputEnded = new CompletableFuture<>();
 
     KitProcess(List<String> options) throws IOException {
-        List<String> command = new ArrayList<>(List.of(Binary.path().toString(), "test"));
-        command.addAll(options);
-        ProcessBuilder builder = new ProcessBuilder(command);
-        if (options.contains("--log")) {
-            builder.redirectError(ProcessBuilder.Redirect.INHERIT);
+        List<String> words = new ArrayList<>(List.of("test"));
+        words.addAll(options);
+        showsLog = options.contains("--log");
+        if (Attachment.isWanted()) {
+            attachment = new Attachment(words);
         } else {
-            builder.redirectErrorStream(true);
+            process = spawn(words);
         }
-        process = builder.start();
-        lines = new BufferedReader(new InputStreamReader(process.getInputStream(), UTF_8));
+        lines = new BufferedReader(new InputStreamReader(
+            process == null ? attachment.output() : process.getInputStream(), UTF_8));
         try {
             description = readDescription();
+            if (attachment != null && description.containsKey("ca_certificate")) {
+                Path file = Files.createTempFile("leveret-", ".pem");
+                file.toFile().deleteOnExit();
+                Files.writeString(file, (String) description.get("ca_certificate"));
+                description.put("ca_file", file.toString());
+            }
         } catch (IOException | RuntimeException error) {
-            process.destroy();
-            process.onExit().join();
+            end();
+            lines.close();
             throw error;
         }
         Thread reader = new Thread(this::readOutput, "leveret output");
@@ -73,12 +84,49 @@ final class KitProcess {
         }
     }
 
+    /** Runs {@code leveret ctl}, here or at the kit, and returns its output and its errors. */
+    static String ctl(List<String> words) throws IOException {
+        String output;
+        Object status;
+        if (Attachment.isWanted()) {
+            try (InputStream content = new Attachment(words).output()) {
+                output = new String(content.readAllBytes(), UTF_8);
+            }
+            Map<String, Object> reply = Json.object(parse(output));
+            status = reply.get("status");
+            output = status == null ? output : "" + reply.get("output") + reply.get("errors");
+        } else {
+            Process child = spawn(words);
+            child.getOutputStream().close();
+            output = new String(child.getInputStream().readAllBytes(), UTF_8);
+            status = (long) child.onExit().join().exitValue();
+        }
+        if (!Long.valueOf(0).equals(status)) {
+            throw new KitError("ctl ended with " + status + ": " + output, "ctl");
+        }
+        return output;
+    }
+
     /** Returns when the process has ended. */
     void close() {
-        // Unlike Process.destroy(), this leaves the output open for the last warnings.
-        process.toHandle().destroy();
-        process.onExit().join();
+        end();
         outputEnded.join();
+    }
+
+    private static Process spawn(List<String> words) throws IOException {
+        List<String> command = new ArrayList<>(List.of(Binary.path().toString()));
+        command.addAll(words);
+        return new ProcessBuilder(command).redirectErrorStream(true).start();
+    }
+
+    private void end() {
+        if (process == null) {
+            attachment.end();
+        } else {
+            // Unlike Process.destroy(), this leaves the output open for the last warnings.
+            process.toHandle().destroy();
+            process.onExit().join();
+        }
     }
 
     private void readOutput() {
@@ -93,7 +141,7 @@ final class KitProcess {
 
     private void take(String line) {
         lastOutput.append('\n').append(line);
-        if (line.startsWith("leveret: warning: ")) {
+        if (showsLog || line.startsWith("leveret: warning: ")) {
             System.err.println(line);
         }
     }
@@ -108,11 +156,13 @@ final class KitProcess {
 
     /** Says why a call got no reply. If the process has ended, this includes its last output. */
     private synchronized String explain(IOException error) {
-        if (process.onExit().completeOnTimeout(null, 1, TimeUnit.SECONDS).join() == null) {
+        if (!outputEnded.thenApply(none -> true)
+                .completeOnTimeout(false, 1, TimeUnit.SECONDS).join()) {
             return "the test broker does not reply: " + error;
         }
-        outputEnded.join();
-        return "the test broker has ended with status " + process.exitValue() + lastOutput;
+        String status =
+            process == null ? "" : " with status " + process.onExit().join().exitValue();
+        return "the test broker has ended" + status + lastOutput;
     }
 
     private HttpURLConnection send(String method, String path, byte[] data) throws IOException {

@@ -1,7 +1,5 @@
 package leveret;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
-
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.util.ArrayList;
@@ -58,17 +56,9 @@ public final class Node {
             throw new KitError("ctl needs a writable temporary directory", "unavailable");
         }
         try {
-            List<String> command =
-                new ArrayList<>(List.of(Binary.path().toString(), "ctl", "--data-dir", directory));
+            List<String> command = new ArrayList<>(List.of("ctl", "--data-dir", directory));
             command.addAll(List.of(words));
-            Process process = new ProcessBuilder(command).redirectErrorStream(true).start();
-            process.getOutputStream().close();
-            String output = new String(process.getInputStream().readAllBytes(), UTF_8);
-            int status = process.onExit().join().exitValue();
-            if (status != 0) {
-                throw new KitError("ctl ended with " + status + ": " + output, "ctl");
-            }
-            return output;
+            return KitProcess.ctl(command);
         } catch (IOException error) {
             throw new UncheckedIOException("ctl did not run", error);
         }

@@ -326,7 +326,8 @@ public class TestBroker implements AutoCloseable {
             try {
                 process = new KitProcess(options.words);
             } catch (IOException error) {
-                throw new UncheckedIOException("the test broker did not start", error);
+                throw new UncheckedIOException(
+                    "the test broker did not start: " + error.getMessage(), error);
             }
         }
         return process;

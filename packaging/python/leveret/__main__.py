@@ -7,7 +7,10 @@ from .broker import binary
 
 
 def main() -> None:
-    os.execv(binary(), ["leveret", *sys.argv[1:]])
+    try:
+        os.execv(binary(), ["leveret", *sys.argv[1:]])
+    except RuntimeError as error:
+        sys.exit(f"leveret: {error}")
 
 
 if __name__ == "__main__":

@@ -7,12 +7,16 @@ import base64
 import contextlib
 import http.client
 import os
+import platform
 import subprocess
+import sys
 import tempfile
 import uuid
 from pathlib import Path
 from typing import Iterator, Mapping
 from urllib.parse import quote, urlsplit
+
+from .attachment import KIT_VARIABLE, Attachment, is_attached
 
 # These brokers were started by this process and have not been stopped.
 _running: set[Broker] = set()
@@ -20,7 +24,13 @@ _running: set[Broker] = set()
 
 def binary() -> str:
     """The path of the program `leveret` that this package brings."""
-    return str(Path(__file__).with_name("bin") / "leveret")
+    path = Path(__file__).with_name("bin") / "leveret"
+    if not path.exists():
+        raise RuntimeError(
+            f"this package has no program leveret for {sys.platform} on {platform.machine()}. "
+            f"For tests, run `leveret kit` in a container, and set {KIT_VARIABLE} to its URL "
+            "(docs/testing.md)")
+    return str(path)
 
 
 def setting_text(value: object) -> str:
@@ -43,15 +53,18 @@ class Broker:
                  **(settings or {})}
         self._settings = {key: setting_text(value)
                           for key, value in given.items()}
-        command = [binary(), "serve", "--isolated", "--ephemeral",
-                   "--until-stdin-ends"]
-        if data_dir is not None:
-            command += ["--data-dir", str(data_dir)]
-        for key, value in self._settings.items():
-            command += ["--set", f"{key}={value}"]
         self._user = self._settings.get("default_user", "guest")
         self._password = self._settings.get("default_pass", "guest")
         self._listening: dict[str, str] = {}
+        options = [word for key, value in self._settings.items()
+                   for word in ("--set", f"{key}={value}")]
+        self._start(options, data_dir)
+
+    def _start(self, options: list[str], data_dir: str | Path | None) -> None:
+        command = [binary(), "serve", "--isolated", "--ephemeral",
+                   "--until-stdin-ends", *options]
+        if data_dir is not None:
+            command += ["--data-dir", str(data_dir)]
         self._final_log = ""
         self._log = tempfile.TemporaryFile()
         with contextlib.ExitStack() as on_failure:
@@ -157,6 +170,27 @@ class Broker:
                 raise RuntimeError(f"{method} {path}: {answer.status} {text}")
 
 
+class AttachedBroker(Broker):
+    """Runs at the kit, as a test broker with the defaults of an ordinary one."""
+
+    def _start(self, options: list[str], data_dir: str | Path | None) -> None:
+        if data_dir is not None:
+            raise RuntimeError(f"data_dir: a broker at {KIT_VARIABLE} keeps everything in memory")
+        self._attachment = Attachment(["test", "--like", "leveret", "--log", *options],
+                                      on_line=lambda _: None)
+        node = self._attachment.result["nodes"][0]
+        for scheme, key in (("amqp", "amqp_url"), ("http", "management_url")):
+            self._listening[scheme] = urlsplit(node[key]).netloc.rpartition("@")[2]
+        atexit.register(self.stop)
+
+    def log(self) -> str:
+        return self._attachment.output
+
+    def stop(self) -> None:
+        atexit.unregister(self.stop)
+        self._attachment.close()
+
+
 def _release_in_child() -> None:
     """A forked child may use its parent's brokers, but it must neither keep
     them alive nor stop them."""
@@ -164,10 +198,11 @@ def _release_in_child() -> None:
         broker._release()
 
 
-os.register_at_fork(after_in_child=_release_in_child)
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_release_in_child)
 
 
 def start(settings: Mapping[str, object] | None = None,
           data_dir: str | Path | None = None) -> Broker:
     """A running broker. It ends with stop(), or with this program."""
-    return Broker(settings, data_dir)
+    return (AttachedBroker if is_attached() else Broker)(settings, data_dir)

@@ -14,7 +14,6 @@ import difflib
 import inspect
 import json as json_module
 import os
-import subprocess
 import sys
 import time
 from collections.abc import AsyncIterator, Iterator
@@ -22,9 +21,9 @@ from datetime import timedelta
 from typing import Any, Callable, Mapping, Sequence, Union
 from urllib.parse import quote
 
-from .broker import binary, setting_text
+from .broker import setting_text
 from .events import Event, Message, parse_event, parse_message
-from .kit_process import KitError, KitProcess
+from .kit_process import KitError, run_ctl, start_process
 
 Duration = Union[float, timedelta]
 
@@ -120,11 +119,7 @@ class Node:
         __tracebackhide__ = True
         if self.ctl_dir is None:
             raise KitError("ctl needs a writable temporary directory; set TMPDIR", "unavailable")
-        done = subprocess.run([binary(), "ctl", "--data-dir", self.ctl_dir, *words], check=False,
-                              stdin=subprocess.DEVNULL, capture_output=True, text=True)
-        if done.returncode != 0:
-            raise KitError(f"ctl ended with {done.returncode}: {done.stdout}{done.stderr}", "ctl")
-        return done.stdout
+        return run_ctl(self.ctl_dir, words)
 
     def stop(self) -> None:
         """Closes the node's connections with code 320, and keeps everything durable."""
@@ -181,7 +176,7 @@ class TestBroker:
             options += ["--definitions", os.fspath(definitions)]
         if record_bytes is not None:
             options += ["--record-bytes", str(record_bytes)]
-        self._process = KitProcess(options)
+        self._process = start_process(options)
         description = self._process.description
         self.url: str = description["amqp_url"]
         self.http_url: str = description["http_url"]

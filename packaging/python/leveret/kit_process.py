@@ -12,6 +12,7 @@ import sys
 from typing import Any, Callable, Sequence
 from urllib.parse import urlsplit
 
+from .attachment import Attachment, is_attached
 from .broker import binary
 
 _WARNING = "leveret: warning: "
@@ -54,6 +55,11 @@ class KitProcess:
         self.closed = False
         self._owner = os.getpid()
         self._last_output = ""
+        self._start(options)
+        self._address = urlsplit(self.description["http_url"]).netloc
+        atexit.register(self.close)
+
+    def _start(self, options: Sequence[str]) -> None:
         # The new session keeps Ctrl-C in a debugger from ending the broker.
         self._process = subprocess.Popen(
             [binary(), "test", *options], stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
@@ -62,8 +68,6 @@ class KitProcess:
             on_failure.callback(self.close)
             self.description = self._read_description()
             on_failure.pop_all()
-        self._address = urlsplit(self.description["http_url"]).netloc
-        atexit.register(self.close)
 
     def call(self, method: str, path: str, body: object = None) -> Any:
         """Returns the parsed reply, its text if it is not JSON, or None. Raises KitError."""
@@ -88,18 +92,23 @@ class KitProcess:
         """Returns when the process has ended. A forked child leaves it running."""
         self.closed = True
         atexit.unregister(self.close)
+        for line in self._end().splitlines():
+            if line.startswith(_WARNING):
+                warning_handlers[-1](line[len(_WARNING):])
+
+    def _end(self) -> str:
+        """Returns the process's output the first time, and only to its owner."""
         if os.getpid() == self._owner:
             self._process.terminate()
             self._process.wait()
         # In a forked child, this tells Popen that it has nothing to wait for.
         self._process.poll()
         assert self._process.stdout
-        if os.getpid() == self._owner and not self._process.stdout.closed:
-            self._last_output += self._process.stdout.read().decode(errors="replace")
-            for line in self._last_output.splitlines():
-                if line.startswith(_WARNING):
-                    warning_handlers[-1](line[len(_WARNING):])
-        self._process.stdout.close()
+        if os.getpid() != self._owner or self._process.stdout.closed:
+            self._process.stdout.close()
+            return ""
+        with self._process.stdout as output:
+            return self._last_output + output.read().decode(errors="replace")
 
     def _explain(self, error: Exception) -> str:
         """Says why a call got no reply. If the process has ended, this includes its last output."""
@@ -118,3 +127,43 @@ class KitProcess:
                 return dict(json.loads(line))
             self._last_output += line.decode(errors="replace")
         raise RuntimeError(f"the test broker did not start\n{self._last_output}")
+
+
+class AttachedKitProcess(KitProcess):
+    """Runs at the kit that LEVERET_KIT_URL names."""
+
+    def _start(self, options: Sequence[str]) -> None:
+        self._shows_log = "--log" in options
+        self._attachment = Attachment(["test", *options],
+                                      sys.stderr.write if self._shows_log else None)
+        self.description = self._attachment.result
+
+    def _end(self) -> str:
+        self._attachment.close()
+        output, self._attachment.output = self._attachment.output, ""
+        return "" if self._shows_log else output
+
+    def _explain(self, error: Exception) -> str:
+        return (f"the test broker at {self._address} does not reply: {error}. The kit must be "
+                "running, and all of its --ports must be reachable under the same numbers")
+
+
+def start_process(options: Sequence[str]) -> KitProcess:
+    """Starts `leveret test`, here or at the kit."""
+    return (AttachedKitProcess if is_attached() else KitProcess)(options)
+
+
+def run_ctl(directory: str, words: Sequence[str]) -> str:
+    """Runs `leveret ctl`, here or at the kit, and returns its output. Raises KitError."""
+    __tracebackhide__ = True
+    arguments = ["ctl", "--data-dir", directory, *words]
+    if is_attached():
+        with contextlib.closing(Attachment(arguments)) as command:
+            status, output, errors = (command.result[key] for key in ("status", "output", "errors"))
+    else:
+        done = subprocess.run([binary(), *arguments], check=False, stdin=subprocess.DEVNULL,
+                              capture_output=True, text=True)
+        status, output, errors = done.returncode, done.stdout, done.stderr
+    if status != 0:
+        raise KitError(f"ctl ended with {status}: {output}{errors}", "ctl")
+    return str(output)

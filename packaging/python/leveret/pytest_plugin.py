@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import warnings
-from typing import Any, Generator, Iterator, Mapping
+from typing import Any, Callable, Generator, Iterator, Mapping
 
 import pytest
 
-from .broker import Broker
+from .broker import Broker, start
 from .kit import TestBroker
 from .kit_process import warning_handlers
 
@@ -22,7 +23,7 @@ def leveret_settings() -> Mapping[str, object]:
 @pytest.fixture(scope="session")
 def leveret(leveret_settings: Mapping[str, object]) -> Iterator[Broker]:
     """One broker for the session, in memory."""
-    with Broker(leveret_settings) as broker:
+    with start(leveret_settings) as broker:
         yield broker
 
 
@@ -41,6 +42,21 @@ def mq(request: pytest.FixtureRequest) -> Iterator[TestBroker]:
     request.node.funcargs.setdefault("mq", broker)
     yield broker
     broker.close()
+
+
+@pytest.fixture
+def mq_celery(mq: TestBroker) -> Iterator[Callable[..., None]]:
+    """A function that connects a Celery application to `mq` until the test ends.
+
+    It also starts a worker in a thread, unless `worker` is false. Other keywords are that worker's.
+    """
+    from .celery_apps import connected  # Only this fixture needs Celery.
+
+    with contextlib.ExitStack() as stack:
+        def connect(app: object, *, worker: bool = True, **options: object) -> None:
+            stack.enter_context(connected(app, mq, worker, options))
+
+        yield connect
 
 
 def _marked_options(item: pytest.Item) -> dict[str, Any]:
