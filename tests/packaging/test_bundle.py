@@ -9,7 +9,7 @@ import http.client
 import http.server
 import os
 import re
-import socket
+import socketserver
 import subprocess
 import tempfile
 import threading
@@ -41,6 +41,20 @@ class Service(http.server.BaseHTTPRequestHandler):
         pass
 
 
+class Directory(socketserver.StreamRequestHandler):
+    """Accepts every LDAP request whose length and message ID have one byte each."""
+
+    # The tags of a bind, a search and an extended request, and those of their replies.
+    REPLIES = {0x60: b"\x61", 0x63: b"\x65", 0x77: b"\x78"}
+
+    def handle(self):
+        while head := self.rfile.read(2):
+            message = self.rfile.read(head[1])
+            if reply := self.REPLIES.get(message[3]):
+                success = bytes.fromhex("070a010004000400")
+                self.wfile.write(b"\x30\x0c" + message[:3] + reply + success)
+
+
 class BundleTest(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
@@ -51,10 +65,14 @@ class BundleTest(unittest.TestCase):
         cls.binary.chmod(0o755)
 
     def setUp(self):
-        self.service = self.enterContext(http.server.HTTPServer(("127.0.0.1", 0), Service))
+        self.service = self.listen(http.server.HTTPServer(("127.0.0.1", 0), Service))
         self.service.asked_consul = threading.Event()
-        threading.Thread(target=self.service.serve_forever, args=[0.01]).start()
-        self.addCleanup(self.service.shutdown)
+
+    def listen(self, server):
+        self.enterContext(server)
+        threading.Thread(target=server.serve_forever, args=[0.01]).start()
+        self.addCleanup(server.shutdown)
+        return server
 
     def serve(self, settings):
         given = {"listeners.tcp.default": "127.0.0.1:0", "management.tcp.ip": "127.0.0.1",
@@ -78,11 +96,13 @@ class BundleTest(unittest.TestCase):
                 "Authorization": "Basic " + base64.b64encode(b"ann:secret").decode()})
             return connection.getresponse().status
 
-    def assert_loaded_from_the_bundle(self, name):
+    def libraries(self):
         maps = Path(f"/proc/{self.broker.pid}/maps").read_text()
-        libraries = {Path(path) for path in re.findall(r" (/\S+\.so[.\d]*)$", maps, re.M)}
-        self.assertTrue(any(one.name.startswith(name) for one in libraries), libraries)
-        self.assertEqual([], [one for one in libraries if self.directory not in one.parents
+        return {Path(path) for path in re.findall(r" (/\S+\.so[.\d]*)$", maps, re.M)}
+
+    def assert_only_the_bundle_is_loaded(self):
+        self.assertIn(self.binary.with_name("leveret.libs") / "libcurl.so.4", self.libraries())
+        self.assertEqual([], [one for one in self.libraries() if self.directory not in one.parents
                               and not OF_THE_MACHINE.match(one.name)])
 
     def test_discovery(self):
@@ -92,7 +112,7 @@ class BundleTest(unittest.TestCase):
                     "cluster_formation.consul.host": "127.0.0.1",
                     "cluster_formation.consul.port": self.service.server_port})
         self.assertTrue(self.service.asked_consul.wait(60))
-        self.assert_loaded_from_the_bundle("libcurl")
+        self.assert_only_the_bundle_is_loaded()
 
     def test_a_login_by_http(self):
         url = f"http://127.0.0.1:{self.service.server_port}"
@@ -100,16 +120,18 @@ class BundleTest(unittest.TestCase):
             f"auth_http.{name}_path": f"{url}/{name}"
             for name in ("user", "vhost", "resource", "topic")}})
         self.assertEqual(200, self.log_in())
-        self.assert_loaded_from_the_bundle("libcurl")
+        self.assert_only_the_bundle_is_loaded()
 
     def test_a_login_by_ldap(self):
-        unused = self.enterContext(socket.socket())
-        unused.bind(("127.0.0.1", 0))
+        directory = self.listen(socketserver.ThreadingTCPServer(("127.0.0.1", 0), Directory))
         self.serve({"auth_backends.1": "ldap", "auth_ldap.servers.1": "127.0.0.1",
-                    "auth_ldap.port": unused.getsockname()[1],
-                    "auth_ldap.user_dn_pattern": "cn=${username}"})
-        self.assertNotEqual(200, self.log_in())
-        self.assert_loaded_from_the_bundle("libldap")
+                    "auth_ldap.port": directory.server_address[1],
+                    "auth_ldap.queries.vhost_access": "{constant, true}",
+                    "auth_ldap.queries.tags": "[{administrator, {constant, true}}]"})
+        self.assertEqual(200, self.log_in())
+        # libldap also opens those of the machine's SASL plugins that load. No login uses them.
+        self.assertEqual({self.binary.with_name("leveret.libs")}, {
+            one.parent for one in self.libraries() if one.name.startswith(("libldap", "liblber"))})
 
 
 if __name__ == "__main__":
