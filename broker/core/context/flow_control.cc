@@ -122,16 +122,32 @@ void FlowControl::refresh() {
     if (any_) release();
 }
 
-bool FlowControl::has_room_for_result(std::uint64_t bytes) const {
-    return (!core_.alarm.memory || core_.alarm.spares_workers) &&
-           core_.disk.fits(bytes, DiskUse::result);
+std::optional<std::uint64_t> FlowControl::cost_of_result(
+    const SessionState& session, const Message& message) const {
+    const AlarmState& alarm = core_.alarm;
+    const bool has_room = (!alarm.memory || alarm.spares_workers) &&
+                          core_.disk.fits(message.charge(), DiskUse::result);
+    // Paging returns the memory of a larger result, but nothing returns its disk space.
+    const std::uint64_t cost =
+        std::min(work_bytes(message), alarm.disk ? UINT64_MAX : session.job_bytes);
+    if (!has_room || session.result_bytes == 0 || cost > session.result_bytes) return std::nullopt;
+    return cost;
 }
 
 bool FlowControl::admits_result(SessionState& session, const Message& message) const {
-    const std::uint64_t bytes = message.charge();
-    if (session.result_bytes == 0 || !has_room_for_result(bytes)) return false;
-    session.result_bytes -= std::min({bytes, session.job_bytes, session.result_bytes});
-    return true;
+    const std::optional<std::uint64_t> cost = cost_of_result(session, message);
+    session.result_bytes -= cost.value_or(0);
+    return cost.has_value();
+}
+
+bool FlowControl::has_admissible_result(const SessionState& session) const {
+    return std::ranges::any_of(session.channels, [&](const auto& one) {
+        const ChannelState& channel = *one.second;
+        const auto* const publish = is_blocked(channel) && !channel.deferred.empty()
+                                        ? std::get_if<Publish>(&channel.deferred.front())
+                                        : nullptr;
+        return publish && cost_of_result(session, *publish->message);
+    });
 }
 
 void FlowControl::hold_back(SessionState& session, const Message& message) {
@@ -245,9 +261,8 @@ void FlowControl::release() {
         for (auto& session : lane) {
             if (!session || !(session->blocked || session->is_throttled(ThrottleReason::backlog)))
                 continue;
-            const std::uint64_t bytes = session->blocked_bytes;
-            if (session->blocked && (alarm ? session->result_bytes > 0 && has_room_for_result(bytes)
-                                           : core_.disk.fits(bytes))) {
+            if (session->blocked && (alarm ? has_admissible_result(*session)
+                                           : core_.disk.fits(session->blocked_bytes))) {
                 session->blocked = false;
                 sessions_.order().end_loss(sender_of(*session, kLossByAlarm));
                 core_.effects(session->lane).push_back(Blocked{session->id, {}});

@@ -4,8 +4,8 @@
 // that an alarm blocks are also notified, named in the log, and nacked after a timeout.
 //
 // Workers: a worker's acks wait for its results, so blocking these would keep it from ending the
-// alarm. During any alarm, each delivery that a connection holds or gets lets it publish one result,
-// or several that are no larger together, while the room that is kept for results lasts.
+// alarm. During any alarm, a connection may publish as much as the deliveries that it holds or
+// gets, while the room that is kept for results lasts.
 //
 // Pacing: a publisher of small messages outruns even the fastest consumer that acknowledges,
 // because it needs no round trips. The backlog then leaves the processor's caches, which slows the
@@ -26,9 +26,12 @@ namespace lvt::broker {
 class Peers;
 class Sessions;
 
+/// Jobs and results are compared by their bodies, of which an empty one counts too.
+inline std::uint64_t work_bytes(const Message& message) { return message.body().size() + 1; }
+
 /// Must be called for each delivery to a client of this node.
 inline void count_job(CoreContext& core, SessionState& session, const Message& job) {
-    session.job_bytes = std::max<std::uint64_t>(session.job_bytes, job.charge());
+    session.job_bytes = std::max(session.job_bytes, work_bytes(job));
     if (!core.alarm.any()) [[likely]]
         return;
     session.result_bytes += session.job_bytes;
@@ -95,7 +98,10 @@ private:
     };
 
     void end_pauses();
-    bool has_room_for_result(std::uint64_t bytes) const;
+    /// Returns what the message costs the connection as a result, or nothing if it must wait.
+    std::optional<std::uint64_t> cost_of_result(
+        const SessionState& session, const Message& message) const;
+    bool has_admissible_result(const SessionState& session) const;
     /// Returns true, and charges the connection, if the message passes the alarm as a result.
     bool admits_result(SessionState& session, const Message& message) const;
     void block(SessionState& session);

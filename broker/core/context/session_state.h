@@ -247,7 +247,7 @@ struct SessionState : Principal {
     std::uint8_t throttle_reasons = 0;
     /// The queue that is behind, if one causes ThrottleReason::backlog.
     storage::QueueUid throttled_for;
-    /// This is the Message::charge() of the largest delivery so far.
+    /// This is the work_bytes() of the largest delivery so far.
     std::uint64_t job_bytes = 0;
     /// The connection may publish so much more during the current alarm. See FlowControl.
     std::uint64_t result_bytes = 0;

@@ -156,6 +156,20 @@ TEST_F(BodyMemory, ABlockedResultPassesWithRoomAndAJob) {
     EXPECT_EQ(broker.queue("jobs").messages_ready, 0U);
 }
 
+TEST_F(BodyMemory, ADiskAlarmBlocksOnlyAResultThatIsLargerThanItsJob) {
+    fill("jobs", 2, 1'000);
+    SimClient& growing = worker("jobs", 1);
+    broker.run();
+    broker.core().on_alarm({.disk = true}, broker.clock().now());
+    for (std::uint64_t tag = 1; tag <= 2; ++tag) {
+        growing.publish(1, "", "dead", Bytes(999 + tag, 'r'));
+        growing.ack(1, tag);
+        broker.run();
+    }
+    EXPECT_EQ(broker.queue("dead").messages_ready, 1U);
+    EXPECT_EQ(broker.queue("jobs").messages_unacknowledged, 1U);
+}
+
 TEST_F(BodyMemory, AResultBeforeItsJobPassesWithTheNextDelivery) {
     fill("jobs", 1, 1'000);
     set_alarm(true);
