@@ -111,6 +111,13 @@ rabbitmq-server $@ >/tmp/out
         self.assertEqual([0, 0, 999], [path.stat().st_uid
                                        for path in (old, old.parent, own)])
 
+    def test_private_definitions_that_root_has_written_are_loaded(self):
+        self.image.write("var/lib/rabbitmq/own.json", '{"vhosts": [{"name": "shop"}]}').chmod(0o600)
+        self.image.write("etc/rabbitmq/rabbitmq.conf",
+                         "load_definitions = /var/lib/rabbitmq/own.json\n")
+        self.assertIn("shop\n", self.image.run(
+            SERVE + "rabbitmqctl -q list_vhosts\nrabbitmqctl -q stop"))
+
     def test_a_volume_of_root_takes_a_journal_disk_a_log_and_a_backup(self):
         volume = self.image.path / "var/lib/rabbitmq"
         volume.chmod(0o770)
