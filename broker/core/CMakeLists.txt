@@ -119,6 +119,7 @@ leveret_library(leveret_core CORE_HEADERS
         matching/topic_trie.cc
     COLD_SOURCES
         admin/administration.cc
+        admin/delayed_jobs.cc
         admin/discard_job.cc
         admin/event_exchange.cc
         admin/move_job.cc

@@ -31,6 +31,7 @@ Result<void> CoreState::finish_recovery(Lsn last, Time now) {
     }
     definitions_.restore();
     paging_.reclaim_when_empty();
+    sampler_.restore(core_.topology, stats());
     return shards_.restore(recovery_.take_shard_logs(), last);
 }
 

@@ -84,13 +84,16 @@ public:
           channels_(begin(channel_metrics())),
           connections_(begin(connection_metrics())) {
         for (const RaftMetric& metric : raft_metrics()) {
-            if (takes(kRaftGroup))
+            if (takes({kRaftGroup}))
                 logs_.emplace_back(
                     scrape.out_.family(metric.name, metric.type, metric.help), &metric);
         }
-        if (!logs_.empty())
+        if (takes({"queue_coarse_metrics", "queue_consumer_count", "queue_metrics"}))
+            info_ = scrape.out_.family(
+                "queue_info", kScrapeGauge, "Always 1. Its labels describe a queue of this node");
+        if (!logs_.empty() || info_)
             for (const ShardStatus& one : scrape.core_.shard_status()) shards_[one.shard] = one;
-        if (!takes("channel_metrics")) return;
+        if (!takes({"channel_metrics"})) return;
         unconfirmed_ = scrape.out_.family(
             "channel_messages_unconfirmed",
             kScrapeGauge,
@@ -100,12 +103,12 @@ public:
 
     bool empty() const {
         return queues_.empty() && streams_.empty() && exchanges_.empty() && channels_.empty() &&
-               connections_.empty() && logs_.empty() && !unconfirmed_;
+               connections_.empty() && logs_.empty() && !unconfirmed_ && !info_;
     }
     ObjectWalk::What what() const {
         return {
             !channels_.empty() || !connections_.empty() || unconfirmed_,
-            !queues_.empty() || !streams_.empty() || !logs_.empty(),
+            !queues_.empty() || !streams_.empty() || !logs_.empty() || info_,
             !exchanges_.empty(),
             scrape_.request_.vhosts};
     }
@@ -122,6 +125,7 @@ public:
         const std::string labels = label("vhost", queue.vhost->name()) + label("queue", queue.name);
         // Zeros for a queue of another node would say that it is empty and has no consumers.
         if (queue.here) add(queues_, queue, labels);
+        if (info_ && (queue.here || shards_.contains(queue.home))) add_info(queue, labels);
         if (contents_of(queue).stream) add(streams_, contents_of(queue), labels);
         const auto shard = shards_.find(queue.home);
         if (shard == shards_.end()) return;
@@ -140,9 +144,10 @@ private:
     template <class Row>
     using Families = std::vector<std::pair<Exposition::Family, std::uint64_t (*)(const Row&)>>;
 
-    /// The next metric, of this group.
-    bool takes(std::string_view group) {
-        if (!scrape_.wants(group)) return false;
+    /// The next metric, which belongs to these groups.
+    bool takes(std::initializer_list<std::string_view> groups) {
+        if (std::ranges::none_of(groups, [&](auto one) { return scrape_.wants(one); }))
+            return false;
         if (skipped_ > 0) return --skipped_, false;
         return left_ > 0 && left_-- > 0;
     }
@@ -150,7 +155,7 @@ private:
     Families<Row> begin(std::span<const ObjectMetric<Row>> metrics) {
         Families<Row> families;
         for (const ObjectMetric<Row>& metric : metrics) {
-            if (!takes(metric.group)) continue;
+            if (!takes({metric.group})) continue;
             families.emplace_back(
                 scrape_.out_.family(metric.name, metric.type, metric.help), metric.value);
         }
@@ -161,6 +166,14 @@ private:
         const Families<Row>& families, const std::type_identity_t<Row>& row,
         const std::string& labels) {
         for (const auto& [family, value] : families) scrape_.out_.add(family, value(row), labels);
+    }
+    void add_info(const QueueEntry& queue, const std::string& labels) {
+        const Bytes type = "rabbit_" + Bytes(queue_type_name(queue.settings.type)) + "_queue";
+        scrape_.out_.add(
+            *info_,
+            std::uint64_t{1},
+            labels + label("queue_type", type) +
+                label("membership", queue.here ? "leader" : "follower"));
     }
     void add_unconfirmed(const ChannelState& channel, const std::string& name) {
         const auto found = unconfirmed_counts_.find(channel.incarnation);
@@ -179,6 +192,7 @@ private:
     std::vector<std::pair<Exposition::Family, const RaftMetric*>> logs_;
     /// That this node keeps.
     std::map<cluster::NodeId, ShardStatus> shards_;
+    std::optional<Exposition::Family> info_;
     std::optional<Exposition::Family> unconfirmed_;
     std::unordered_map<std::uint64_t, std::uint64_t> unconfirmed_counts_;
 };

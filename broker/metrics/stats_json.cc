@@ -31,12 +31,7 @@ void add_samples(
     const auto newest = static_cast<double>(static_cast<std::int64_t>(reading.values[nth]));
     for (std::int64_t i = 0; i < count; ++i) {
         const Milliseconds ago = step * i;
-        const std::uint64_t value = i == 0 || !reading.history ? reading.values[nth]
-                                                               : reading.history->value_between(
-                                                                     reading.first_column + nth,
-                                                                     now.monotonic - ago,
-                                                                     now.monotonic,
-                                                                     reading.values[nth]);
+        const std::uint64_t value = reading.sample(nth, now.monotonic - ago, now.monotonic);
         oldest = static_cast<double>(static_cast<std::int64_t>(value));
         sum += oldest;
         samples.push_back(json::object{{"sample", value}, {"timestamp", (now.wall - ago).count()}});

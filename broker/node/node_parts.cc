@@ -44,6 +44,8 @@ CoreOptions core_options(
     options.features = config.features;
     options.node_name = config.node_name;
     options.consumer_timeout = config.consumer_timeout;
+    if (config.management.listener || config.management.tls_listener)
+        options.listed_head_bytes_max = std::uint64_t{64} * 1024;
     options.close_barrier = config.close_barrier;
     options.default_prefetch = config.default_prefetch;
     if (config.is_default_prefetch_global)

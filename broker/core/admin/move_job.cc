@@ -45,7 +45,7 @@ MoveJob::MoveJob(
       letters_(letters),
       refusing_(refusing),
       request_(std::move(request)),
-      end_(queue.order.next_seq()),
+      end_(std::min(request_.before, queue.order.next_seq())),
       scan_(paging, 0) {
     std::vector<Seq>& positions = request_.positions;
     std::sort(positions.begin(), positions.end());

@@ -1,5 +1,6 @@
 #include "broker/core/admin/queue_operations.h"
 
+#include "broker/core/admin/delayed_jobs.h"
 #include "broker/core/admin/discard_job.h"
 #include "broker/core/admin/move_job.h"
 #include "broker/core/admin/peek_job.h"
@@ -22,9 +23,25 @@ AdminReply refusal_of_table(const Queue& queue) {
 
 }  // namespace
 
+const Queue* QueueOperations::delay_queue_here(AdminId id, ByteView vhost_name, ByteView name) {
+    const VirtualHost* const vhost = core_.topology.find_vhost(vhost_name);
+    const Exchange* const exchange = vhost ? vhost->find_exchange(name) : nullptr;
+    const QueueEntry* const entry = exchange ? exchange->delay_queue() : nullptr;
+    if (!entry)
+        administration_.answer(id, {AdminOutcome::not_found, Bytes(name), 0});
+    else if (!entry->here)
+        administration_.answer(id, {AdminOutcome::unavailable, "another node has the messages", 0});
+    return entry ? entry->here.get() : nullptr;
+}
+
 void QueueOperations::administer(AdminId id, PeekMessages& request) {
-    const Queue* const queue = administration_.queue_here(id, request.vhost, request.queue);
+    const Queue* const queue = request.of_exchange
+                                   ? delay_queue_here(id, request.vhost, request.queue)
+                                   : administration_.queue_here(id, request.vhost, request.queue);
     if (!queue) return;
+    if (queue->delayed)
+        return jobs_.add(
+            std::make_unique<DelayedPeekJob>(id, *queue, core_, paging_, std::move(request)));
     if (queue->stream)
         return jobs_.add(
             std::make_unique<StreamPeekJob>(id, queue->uid, stream_reader_, std::move(request)));
@@ -32,10 +49,15 @@ void QueueOperations::administer(AdminId id, PeekMessages& request) {
 }
 
 void QueueOperations::administer(AdminId id, MoveMessages& request) {
-    const Queue* const queue = administration_.queue_here(id, request.vhost, request.queue);
+    const Queue* const queue = request.of_exchange
+                                   ? delay_queue_here(id, request.vhost, request.queue)
+                                   : administration_.queue_here(id, request.vhost, request.queue);
     if (!queue) return;
     if (auto refused = refuse(*queue, request))
         return administration_.answer(id, std::move(*refused));
+    if (queue->delayed)
+        return jobs_.add(
+            std::make_unique<DelayedDropJob>(id, *queue, core_, paging_, std::move(request)));
     jobs_.add(std::make_unique<MoveJob>(
         id, *queue, core_, paging_, dead_letters_, dispatcher_, std::move(request)));
 }
@@ -44,6 +66,8 @@ std::optional<AdminReply> QueueOperations::refuse(
     const Queue& queue, const MoveMessages& request) const {
     if (queue.stream)
         return AdminReply{AdminOutcome::invalid, "messages cannot be removed from a stream", 0};
+    if (queue.delayed && request.to != MoveMessages::To::nowhere)
+        return AdminReply{AdminOutcome::invalid, "delayed messages can only be dropped", 0};
     if (request.to != MoveMessages::To::queue) return std::nullopt;
     const VirtualHost& vhost = *queue.entry.vhost;
     const QueueEntry* const target = vhost.find_queue(request.target);

@@ -47,6 +47,9 @@ public:
 
 private:
     void run_jobs();
+    /// Returns the queue that has the exchange's delayed messages. If there is none on this node,
+    /// it answers the request and returns null.
+    const Queue* delay_queue_here(AdminId id, ByteView vhost_name, ByteView name);
     /// Returns why no message can move to the target, or nothing if some may.
     std::optional<AdminReply> refuse(const Queue& queue, const MoveMessages& request) const;
 

@@ -66,7 +66,7 @@ StatsReading reading(
     const std::array<std::string_view, N>& names, const std::array<std::uint64_t, N>& values,
     const Sampled& sampled, std::size_t first_column = 0) {
     static_assert(N <= StatsReading::kNumbersMax);
-    StatsReading out{names, {}, sampled.history.get(), first_column};
+    StatsReading out{names, {}, sampled.history.get(), first_column, sampled.last};
     std::copy(values.begin(), values.end(), out.values.begin());
     return out;
 }
@@ -123,8 +123,9 @@ QueueReading stats_of(const Queue& queue) {
              d.get_no_ack,
              queue.stats.publish,
              d.redeliver},
-            queue.sampled),
-        lengths({listed_ready(queue), queue.unacked}, queue.sampled, kQueueMessages.size())};
+            queue.sampled,
+            kLengths.size()),
+        lengths({listed_ready(queue), queue.unacked}, queue.sampled, 0)};
 }
 
 StatsReading stats_of(const VirtualHost& vhost, const Exchange* exchange) {
@@ -212,6 +213,12 @@ std::uint64_t StatsReading::value(std::string_view name) const {
     const auto found = std::find(names.begin(), names.end(), name);
     ASSERT(found != names.end());
     return values[static_cast<std::size_t>(found - names.begin())];
+}
+
+std::uint64_t StatsReading::sample(std::size_t nth, Milliseconds when, Milliseconds now) const {
+    if (when >= now) return values[nth];
+    if (history) return history->value_between(first_column + nth, when, now, values[nth]);
+    return first_column + nth < last.size() ? last[first_column + nth] : 0;
 }
 
 double StatsReading::rate(std::size_t nth, Milliseconds now) const {

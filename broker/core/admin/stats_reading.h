@@ -31,7 +31,11 @@ struct StatsReading {
     const StatsHistory* history = nullptr;
     /// Of the first name in the history.
     std::size_t first_column = 0;
+    /// This is Sampled::last, which stands for all earlier times if there is no history.
+    std::span<const std::uint64_t> last = {};
 
+    /// Returns what the number was at the monotonic time `when`.
+    std::uint64_t sample(std::size_t nth, Milliseconds when, Milliseconds now) const;
     /// Any number is not zero.
     bool any() const;
     /// Of that name, which must be one of `names`.

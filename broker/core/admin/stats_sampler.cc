@@ -1,6 +1,7 @@
 #include "broker/core/admin/stats_sampler.h"
 
 #include <algorithm>
+#include <functional>
 
 namespace lvt::broker {
 
@@ -33,38 +34,28 @@ Milliseconds kept(std::span<const StatsHistory::Tier> tiers) {
 /// The numbers of a thing's readings, one behind the other.
 class StatsSampler::Row {
 public:
-    /// Counters, which begin at zero.
-    Row& counters(const StatsReading& reading) {
-        append(reading);
-        counters_ = size_;
-        return *this;
+    Row(std::initializer_list<StatsReading> readings) {
+        for (const StatsReading& one : readings)
+            for (std::size_t i = 0; i < one.names.size(); ++i) values_[size_++] = one.values[i];
     }
-    /// What may have stood before it was looked at. After the counters.
-    Row& levels(const StatsReading& reading) {
-        append(reading);
-        return *this;
-    }
+    explicit Row(const QueueReading& queue) : Row({queue.lengths, queue.messages}) {}
+    explicit Row(const VhostReading& vhost) : Row({vhost.messages, vhost.octets, vhost.lengths}) {}
+    explicit Row(const BrokerReading& broker)
+        : Row({broker.messages, broker.churn, broker.lengths}) {}
+
     std::span<const std::uint64_t> values() const { return {values_.data(), size_}; }
-    Row before_the_first() const {
-        Row row = *this;
-        std::fill_n(row.values_.begin(), counters_, 0);
-        return row;
+    bool is_last_of(const Sampled& sampled) const {
+        const std::size_t known = sampled.last.size();
+        return std::ranges::equal(values().first(known), sampled.last) &&
+               std::ranges::all_of(values().subspan(known), std::logical_not());
     }
-    std::uint64_t digest() const {
-        constexpr std::uint64_t kFactor = 0x9E3779B97F4A7C15;
-        std::uint64_t digest = 0;
-        for (const std::uint64_t value : values()) digest = (digest + value) * kFactor;
-        return digest;
+    void make_last_of(Sampled& sampled) const {
+        if (!is_last_of(sampled)) sampled.last.assign(values().begin(), values().end());
     }
 
 private:
-    void append(const StatsReading& reading) {
-        for (std::size_t i = 0; i < reading.names.size(); ++i) values_[size_++] = reading.values[i];
-    }
-
     std::array<std::uint64_t, 2 * StatsReading::kNumbersMax> values_{};
     std::size_t size_ = 0;
-    std::size_t counters_ = 0;
 };
 
 /// Samples what the walk comes to.
@@ -73,34 +64,33 @@ public:
     explicit See(StatsSampler& sampler) : sampler_(sampler) {}
 
     void session(SessionState& session) {
-        sampler_.sample(session.sampled, Row().counters(stats_of(session)), kObjectTiers);
+        sampler_.sample(session.sampled, Row{stats_of(session)}, kObjectTiers);
         for (const auto& [id, channel] : session.channels)
-            sampler_.sample(channel->sampled, Row().counters(stats_of(*channel)), kObjectTiers);
+            sampler_.sample(channel->sampled, Row{stats_of(*channel)}, kObjectTiers);
     }
     void queue(QueueEntry& entry) {
-        if (!entry.here) return;
-        Queue& queue = *entry.here;
-        const QueueReading reading = stats_of(queue);
-        sampler_.sample(
-            queue.sampled, Row().counters(reading.messages).levels(reading.lengths), kObjectTiers);
+        if (entry.here)
+            sampler_.sample(entry.here->sampled, Row(stats_of(*entry.here)), kObjectTiers);
     }
     void exchange(VirtualHost& vhost, Exchange* exchange) {
         sampler_.sample(
             exchange ? exchange->sampled : vhost.default_exchange_sampled,
-            Row().counters(stats_of(vhost, exchange)),
+            Row{stats_of(vhost, exchange)},
             kObjectTiers);
     }
     void vhost(VirtualHost& vhost) {
-        const VhostReading reading = stats_of(vhost);
-        sampler_.sample(
-            vhost.sampled,
-            Row().counters(reading.messages).counters(reading.octets).levels(reading.lengths),
-            kVhostTiers);
+        sampler_.sample(vhost.sampled, Row(stats_of(vhost)), kVhostTiers);
     }
 
 private:
     StatsSampler& sampler_;
 };
+
+void StatsSampler::restore(const Topology& topology, const BrokerReading& broker) {
+    for (const auto& [name, vhost] : topology.vhosts())
+        Row(stats_of(*vhost)).make_last_of(vhost->sampled);
+    Row(broker).make_last_of(broker_);
+}
 
 bool StatsSampler::walk(
     const ObjectWalk::Sessions& sessions, const Topology& topology, Milliseconds now) {
@@ -113,10 +103,7 @@ bool StatsSampler::walk(
 }
 
 void StatsSampler::finish(const BrokerReading& broker, Milliseconds now) {
-    sample(
-        broker_,
-        Row().counters(broker.messages).counters(broker.churn).levels(broker.lengths),
-        kBrokerTiers);
+    sample(broker_, Row(broker), kBrokerTiers);
     walking_ = false;
     const bool idle_before = std::exchange(idle_, !any_change_);
     if (any_change_)
@@ -129,21 +116,20 @@ void StatsSampler::finish(const BrokerReading& broker, Milliseconds now) {
 
 void StatsSampler::sample(
     Sampled& sampled, const Row& row, std::span<const StatsHistory::Tier> tiers) {
-    const std::uint64_t digest = row.digest();
-    if (digest == sampled.digest) {
+    if (row.is_last_of(sampled)) {
         if (sampled.history && sampled.history->last_at() + kept(tiers) <= at_)
             sampled.history.reset();
         return;
     }
     any_change_ = true;
     sampled.changed_at = at_;
-    const bool first = std::exchange(sampled.digest, digest) == 0;
-    if (!sampled.history) {
-        if (histories_.open() >= kHistoriesMax) return;
+    if (!sampled.history && histories_.open() < kHistoriesMax) {
         sampled.history = std::make_unique<StatsHistory>(row.values().size(), tiers, histories_);
-        if (first) sampled.history->record(at_ - kSampleInterval, row.before_the_first().values());
+        sampled.last.resize(row.values().size());
+        sampled.history->record(at_ - kSampleInterval, sampled.last);
     }
-    sampled.history->record(at_, row.values());
+    if (sampled.history) sampled.history->record(at_, row.values());
+    row.make_last_of(sampled);
 }
 
 }  // namespace lvt::broker

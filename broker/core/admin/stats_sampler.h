@@ -15,6 +15,9 @@ public:
     /// Objects with a history, at most; the others have no rates.
     static constexpr std::uint64_t kHistoriesMax = 10'000;
 
+    /// Makes the totals after a start the last sample, because those messages are not new.
+    void restore(const Topology& topology, const BrokerReading& broker);
+
     /// Something happens: the next samples are due in five seconds.
     void note_activity(Milliseconds now) {
         if (next_ && *next_ <= now + kSampleInterval) return;

@@ -82,6 +82,8 @@ struct PeekMessages {
     /// A stream skips what arrived before this time, in milliseconds since 1970. Its positions are
     /// offsets.
     std::uint64_t from_time_ms = 0;
+    /// `queue` names an exchange, whose delayed messages are meant.
+    bool of_exchange = false;
 };
 
 /// Sends ready messages elsewhere: each is settled when it is on disk there. `count` went, `left` did not, for the reason in `text`.
@@ -97,6 +99,10 @@ struct MoveMessages {
     Bytes target;
     /// Who must be allowed to write to where they go; nothing: it is the broker's owner.
     std::optional<Principal> principal;
+    /// Messages from this position on stay where they are.
+    storage::Seq before = ~storage::Seq{0};
+    /// `queue` names an exchange, whose delayed messages are meant. They can only be dropped.
+    bool of_exchange = false;
 };
 
 /// A queue that is paused gives its consumers nothing until it is resumed, also over a restart; basic.get still works.

@@ -85,6 +85,9 @@ struct CoreOptions {
 
     /// A consumer that holds a message for so long loses its channel; 0 = never.
     Milliseconds consumer_timeout{0};
+    /// The HTTP API shows the age of a queue's first message, so a restored queue reads that
+    /// message at once if it has at most this many bytes on average.
+    std::uint64_t listed_head_bytes_max = 0;
 
     /// Persistent messages that nobody waits for (no confirm, no close) reach the journal at the latest after this: what is acked
     /// meanwhile is never written. As often as RabbitMQ's message store syncs.

@@ -63,8 +63,9 @@ private:
 struct Sampled {
     /// Null where nothing of it has changed for a while.
     std::unique_ptr<StatsHistory> history;
-    /// Tells its numbers at the last sample from others.
-    std::uint64_t digest = 0;
+    /// These are its numbers at the last sample. Those that are missing at the end were zero.
+    /// Those of a queue begin with all its messages, and the ready ones.
+    std::vector<std::uint64_t> last;
     /// Monotonic: the last sample that was another than the one before; 0: none was.
     Milliseconds changed_at{0};
 };

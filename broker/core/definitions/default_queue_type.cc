@@ -8,11 +8,6 @@ namespace {
 
 constexpr ByteView kQueueTypeArgument = "x-queue-type";
 
-/// Returns the value of the key default_queue_type, or an empty string for classic queues.
-ByteView configured_queue_type(const RabbitMqFeatures& features) {
-    return features.quorum_by_default ? "quorum" : features.stream_by_default ? "stream" : "";
-}
-
 /// Returns an empty string if the declaration is to stay without the argument.
 ByteView default_type_of(
     const amqp::QueueDeclare& declare, ByteView vhost_default, const Topology& topology,
@@ -24,6 +19,10 @@ ByteView default_type_of(
 }
 
 }  // namespace
+
+ByteView configured_queue_type(const RabbitMqFeatures& features) {
+    return features.quorum_by_default ? "quorum" : features.stream_by_default ? "stream" : "";
+}
 
 void complete_queue_type(
     amqp::QueueDeclare& declare, const VirtualHost& vhost, const Topology& topology,

@@ -7,6 +7,9 @@
 
 namespace lvt::broker {
 
+/// Returns the value of the key default_queue_type, or an empty string for classic queues.
+ByteView configured_queue_type(const RabbitMqFeatures& features);
+
 /// Gives a client's declaration the argument x-queue-type that it stands for.
 void complete_queue_type(
     amqp::QueueDeclare& declare, const VirtualHost& vhost, const Topology& topology,

@@ -482,7 +482,7 @@ Queue* Paging::on_arrived(std::optional<Pages::Arrived> page) {
 void Paging::drop_pages(const Queue& queue) {
     queue.order.for_each_page([this](const QueuePage& page) { pages_.drop(page.id); });
     if (queue.delayed)
-        queue.delayed->for_each_page([this](storage::PageId id) { pages_.drop(id); });
+        queue.delayed->for_each_page([this](const auto& page) { pages_.drop(page.id); });
     if (!queue.loading) return;
     chosen_.erase(*queue.loading);
     page_peeks_.erase(*queue.loading);

@@ -253,12 +253,15 @@ void QueueLimits::apply_settings(QueueEntry& entry, const QueueEntry* like) {
 
 void QueueLimits::restore(Queue& queue) {
     queue.restore(core_.wall_ms());
+    // The charts must not show these messages as having just arrived.
+    if (const std::uint64_t ready = queue.order.ready()) queue.sampled.last = {ready, ready};
     if (!queue.record.deduplication().ids().empty()) arm_deduplication(queue);
     queue.held = ReservedMessages::find(
         queue.record, static_cast<std::uint64_t>(core_.now.wall.count()), core_.wall_ms());
-    if (!queue.held) return;
-    arm(queue, core_.now.monotonic);
-    paging_.request_page_in(queue, true);
+    if (queue.held) arm(queue, core_.now.monotonic);
+    const ColdRange& cold = queue.order.cold();
+    if (queue.held || cold.bytes < cold.count * core_.options.listed_head_bytes_max)
+        paging_.request_page_in(queue, queue.held != nullptr);
 }
 
 void QueueLimits::release_held(

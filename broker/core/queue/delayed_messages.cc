@@ -84,6 +84,17 @@ std::optional<QueuedMessage> DelayedMessages::take_due(std::uint64_t now) {
     return entry;
 }
 
+std::vector<QueuedMessage> DelayedMessages::take(const std::set<storage::Seq>& seqs) {
+    std::vector<QueuedMessage> out;
+    std::erase_if(resident_, [&](const auto& each) {
+        if (!seqs.contains(each.second.seq)) return false;
+        discharge(out.emplace_back(each.second));
+        return true;
+    });
+    count_ -= out.size();
+    return out;
+}
+
 std::optional<std::uint64_t> DelayedMessages::next_check(std::uint64_t now) const {
     if (count_ == 0 || wanted_page(now)) return std::nullopt;
     return begins_with_page() ? pages_.begin()->first.first - kSoon
@@ -107,22 +118,23 @@ std::vector<QueuedMessage> DelayedMessages::page_out(
     }
     std::vector<QueuedMessage> out;
     if (bytes < least_bytes) return out;
-    pages_.emplace(chosen.back()->first, id);
+    const Key first = chosen.back()->first;
     for (const auto at : chosen) {
         discharge(at->second);
         out.push_back(std::move(resident_.extract(at).mapped()));
     }
     std::ranges::sort(out, {}, &QueuedMessage::seq);
+    pages_.emplace(first, Page{id, out.front().seq, out.back().seq + 1});
     return out;
 }
 
 std::optional<storage::PageId> DelayedMessages::wanted_page(std::uint64_t now) const {
     if (!begins_with_page() || pages_.begin()->first.first > now + kSoon) return std::nullopt;
-    return pages_.begin()->second;
+    return pages_.begin()->second.id;
 }
 
 void DelayedMessages::page_in(storage::PageId id, std::vector<QueuedMessage> entries) {
-    pages_.erase(std::ranges::find(pages_, id, [](const auto& page) { return page.second; }));
+    pages_.erase(std::ranges::find(pages_, id, [](const auto& page) { return page.second.id; }));
     for (QueuedMessage& entry : entries) put(std::move(entry));
 }
 

@@ -10,6 +10,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -20,6 +21,13 @@ class Repacker;
 
 class DelayedMessages {
 public:
+    /// The seqs of a page's messages are in [from, to).
+    struct Page {
+        storage::PageId id;
+        storage::Seq from = 0;
+        storage::Seq to = 0;
+    };
+
     /// `gauge` counts the bytes in memory, and must outlive this object. With `keeps_order`, no
     /// message is due before one with a lower seq. They must then be added in that order.
     DelayedMessages(Exchange& exchange, std::uint64_t& gauge, bool keeps_order = false)
@@ -40,6 +48,8 @@ public:
     void add(QueuedMessage entry);
     /// Returns the first message if it is due and in memory.
     std::optional<QueuedMessage> take_due(std::uint64_t now);
+    /// Takes out those of these messages that are in memory.
+    std::vector<QueuedMessage> take(const std::set<storage::Seq>& seqs);
     /// Returns when there is work again, after take_due() has found none. Returns nothing if the
     /// next step needs a page, or if no message waits.
     std::optional<std::uint64_t> next_check(std::uint64_t now) const;
@@ -53,10 +63,15 @@ public:
     std::optional<storage::PageId> wanted_page(std::uint64_t now) const;
     void page_in(storage::PageId id, std::vector<QueuedMessage> entries);
     void repack(Repacker& repacker);
-    /// Calls visit(storage::PageId).
+    /// Calls visit(const QueuedMessage&) for each message in memory.
+    template <class Visit>
+    void for_each_resident(Visit&& visit) const {
+        for (const auto& [key, entry] : resident_) visit(entry);
+    }
+    /// Calls visit(const Page&).
     template <class Visit>
     void for_each_page(Visit&& visit) const {
-        for (const auto& [first, id] : pages_) visit(id);
+        for (const auto& [first, page] : pages_) visit(page);
     }
 
 private:
@@ -83,7 +98,7 @@ private:
     std::map<Key, QueuedMessage> resident_;
     std::uint64_t resident_bytes_ = 0;
     /// Each page has the key of its first message.
-    std::map<Key, storage::PageId> pages_;
+    std::map<Key, Page> pages_;
 };
 
 }  // namespace lvt::broker

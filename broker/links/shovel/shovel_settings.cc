@@ -53,6 +53,21 @@ void read_delete_after(ParameterReader& reader, ShovelSettings& settings) {
     settings.ack_mode = AckMode::on_publish;
 }
 
+bool is_same_vhost(const LinkUri& a, const LinkUri& b) {
+    return a.local == b.local && a.url.virtual_host == b.url.virtual_host &&
+           (a.local || (a.url.host == b.url.host && a.url.port == b.url.port));
+}
+
+/// Returns true if every message that the shovel publishes can return to its source.
+bool feeds_itself(const ShovelEnd& from, const ShovelEnd& to) {
+    const std::optional<Bytes>& to_queue = to.exchange == "" ? to.exchange_key : to.queue;
+    const bool keeps_key = !to.exchange_key || to.exchange_key == from.exchange_key.value_or("");
+    const bool is_same = from.queue ? from.queue == to_queue
+                                    : from.exchange && from.exchange == to.exchange && keeps_key;
+    return is_same &&
+           std::ranges::find_first_of(from.uris, to.uris, is_same_vhost) != from.uris.end();
+}
+
 }  // namespace
 
 ShovelSettings read_shovel_settings(
@@ -89,6 +104,10 @@ ShovelSettings read_shovel_settings(
     settings.undeliverable =
         static_cast<Undeliverable>(reader.choice("dest-unroutable", {"park", "keep", "drop"}));
     settings.check = reader.finish();
+    const bool ends = settings.delete_after || settings.delete_after_queue_length;
+    if (!ends && feeds_itself(settings.source, settings.destination))
+        settings.check.unsupported =
+            "the shovel's destination is its source, so it would forward messages endlessly";
     return settings;
 }
 

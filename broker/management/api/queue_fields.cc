@@ -153,6 +153,24 @@ void put_waiting(json::object& out, const QueueEntry& q, const Context& /*contex
     out["message_bytes_dlx"] = held ? held->body_bytes() : 0;
 }
 
+/// Says why every dead letter of the queue would be lost.
+void put_dead_letter_problem(json::object& out, const QueueEntry& q, const Context& /*context*/) {
+    const std::optional<Bytes>& name = q.settings.dead_letter_exchange;
+    if (!name) return;
+    const std::optional<Bytes>& key = q.settings.dead_letter_routing_key;
+    const Exchange* const exchange = q.vhost->find_exchange(*name);
+    std::string problem;
+    if (name->empty()) {
+        if (key && !q.vhost->find_queue(*key))
+            problem = fmt::format("its dead-letter queue '{}' does not exist", *key);
+    } else if (!exchange) {
+        problem = fmt::format("its dead-letter exchange '{}' does not exist", *name);
+    } else if (exchange->bindings().empty() && !exchange->alternate()) {
+        problem = fmt::format("its dead-letter exchange '{}' has no bindings", *name);
+    }
+    if (!problem.empty()) out["dead_letter_problem"] = json_text(problem);
+}
+
 void put_stream(json::object& out, const QueueEntry& q, const Context& c) {
     const StreamLog* const log = contents_of(q).stream.get();
     if (!log) return;
@@ -234,6 +252,7 @@ constexpr Field<QueueEntry> kQueueFields[] = {
      }},
     {"leader members online open_files", put_members},
     {"messages_dlx message_bytes_dlx", put_waiting},
+    {"dead_letter_problem", put_dead_letter_problem},
     {"first_offset next_offset segments readers", put_stream},
     {"messages messages_details messages_ready messages_ready_details messages_unacknowledged "
      "messages_unacknowledged_details",

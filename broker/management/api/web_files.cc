@@ -19,28 +19,6 @@ std::string_view media_type_of(std::string_view name) {
     return name.ends_with(".svg") ? "image/svg+xml" : "text/html; charset=utf-8";
 }
 
-/// Empties the lines that have only a comment, which are a third of a module.
-std::string without_comments(std::string_view text) {
-    std::string out;
-    while (!text.empty()) {
-        const std::size_t start = std::min(text.find_first_not_of(' '), text.size());
-        std::size_t end = std::min(text.find('\n'), text.size());
-        bool is_comment = text.substr(start).starts_with("//");
-        if (text.substr(start).starts_with("/**")) {
-            const std::size_t close = text.find("*/", start);
-            is_comment = close != std::string_view::npos && text.substr(close).starts_with("*/\n");
-            if (is_comment) end = close + 2;
-        }
-        const std::string_view part = text.substr(0, end + 1);
-        if (is_comment)
-            out.append(static_cast<std::size_t>(std::ranges::count(part, '\n')), '\n');
-        else
-            out += part;
-        text.remove_prefix(part.size());
-    }
-    return out;
-}
-
 /// Returns main.js and the modules that it needs before it runs, which import() does not name.
 std::vector<std::string> first_modules(const WebTexts& texts) {
     constexpr std::string_view kFrom = "from './";
@@ -70,12 +48,8 @@ std::vector<WebFile> web_files_of(std::span<const WebSource> sources) {
     WebTexts texts;
     std::string all;
     for (const auto& [name, text] : sources) {
-        // The comments of the libraries are licence notices.
-        const bool is_own_module =
-            name.ends_with(".js") && name != "libraries.js" && name != "plot.js";
-        const std::string& served = texts[std::string(name)] =
-            is_own_module ? without_comments(text) : std::string(text);
-        all += fmt::format("{} {}\n{}", name, served.size(), served);
+        texts.emplace(name, text);
+        all += fmt::format("{} {}\n{}", name, text.size(), text);
     }
     const std::string folder = fmt::format("page/{:016x}", hash_of(all));
     std::string links;

@@ -150,8 +150,8 @@ void create_binding(const CallPtr& call) {
     if (!arguments) return;
     const Bytes routing_key = call->text_field("routing_key").value_or("");
     const BindingKey key{ends.to_queue, ends.destination, routing_key, Bytes(arguments->bytes())};
-    const std::string where =
-        percent_encoded(ends.destination) + "/" + properties_key({nullptr, &key});
+    const std::string where = percent_encoded(ends.destination) + "/" +
+                              percent_encoded(properties_key({nullptr, &key}), "~");
     AmqpJob job;
     job.methods.push_back(method_between<amqp::QueueBind, amqp::ExchangeBind>(
         ends, routing_key, std::move(*arguments)));

@@ -1,4 +1,5 @@
 // /definitions, of the whole broker or of one virtual host.
+#include "broker/core/definitions/default_queue_type.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/definitions.h"
@@ -49,8 +50,9 @@ void export_file(const CallPtr& call, Make make) {
     auto commands = std::make_shared<const std::vector<MetadataCommand>>(
         call->api.core.topology().durable_commands());
     if (!call->make_room(commands->size() * kExportedBytes)) return;
-    call->respond([call, commands, make] {
-        json::object answer = make(write_definitions(*commands, call->api.options.version));
+    const ByteView type = configured_queue_type(call->api.core.features());
+    call->respond([call, commands, type, make] {
+        json::object answer = make(write_definitions(*commands, call->api.options.version, type));
         Shape(call->query).columns().apply(answer);
         http::Response response = json_response(200, std::move(answer));
         response.headers = headers_of_file(call->query);

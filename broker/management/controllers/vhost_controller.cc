@@ -25,9 +25,11 @@ namespace {
 constexpr char kAlivenessQueue[] = "aliveness-test";
 
 json::object vhost_json(const Call& call, const VirtualHost& host) {
-    json::object out = vhost_row(call.api.core.topology(), host);
-    const json::object metadata{{"description", out.at("description")}, {"tags", out.at("tags")}};
-    out["metadata"] = metadata;
+    json::object out = vhost_row(call.api.core, host);
+    json::object metadata;
+    for (const char* const key : {"description", "tags", "default_queue_type"})
+        metadata[key] = out.at(key);
+    out["metadata"] = std::move(metadata);
     out["cluster_state"] = json::object{{call.api.options.node_name, "running"}};
     put_vhost_stats(out, host, StatsView::of(call.query, call.api.clock.now()));
     return out;

@@ -173,6 +173,11 @@ public:
 private:
     /// What is there before anything in a virtual host.
     void read_access() {
+        // The export of one virtual host names it once, instead of in each entry.
+        if (const Item whole(file_, "the file"); whole.has("original_vhost_name")) {
+            vhost_ = whole.text("original_vhost_name");
+            add(PutVhost{vhost_});
+        }
         each("vhosts", [this](const Item& item) { vhost(item); });
         each("users", [this](const Item& item) { user(item); });
         each("permissions", [this](const Item& item) {

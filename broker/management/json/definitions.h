@@ -59,7 +59,9 @@ void remove_factory_guest(const Topology& topology, ReadDefinitions& definitions
     const std::vector<std::string>& ignored, const AdminReply& reply);
 
 /// Everything that survives a restart, but what every virtual host has by itself: Topology::durable_commands(). Any thread.
+/// `queue_type` is the default of the virtual hosts that have none; see configured_queue_type().
 [[nodiscard]] boost::json::object write_definitions(
-    const std::vector<MetadataCommand>& durable_commands, std::string_view version);
+    const std::vector<MetadataCommand>& durable_commands, std::string_view version,
+    ByteView queue_type = {});
 
 }  // namespace lvt::broker

@@ -5,6 +5,7 @@
 #include <boost/json/array.hpp>
 
 #include <bit>
+#include <cmath>
 
 namespace lvt::broker {
 namespace {
@@ -30,6 +31,9 @@ json::value field_json(const amqp::FieldValue& value, bool is_exact) {
     if (value.tag == 'd') return json_real(std::bit_cast<double>(bits));
     if (value.tag == 'f') return json_real(std::bit_cast<float>(static_cast<std::uint32_t>(bits)));
     if (value.tag == 'T') return bits;
+    // A decimal has one byte for the number of its decimal places, and then its digits.
+    if (value.tag == 'D')
+        return json_real(static_cast<std::int32_t>(bits) / std::pow(10.0, bits >> 32));
     return nullptr;
 }
 

@@ -24,21 +24,24 @@ namespace json = boost::json;
 /// Turns each command into an element of the list that it belongs to.
 class Writer {
 public:
+    explicit Writer(ByteView queue_type) : queue_type_(queue_type) {}
+
     void operator()(const PutVhost& c) {
         vhosts_.push_back(json::object{
             {"name", json_text(c.name)},
             {"limits", json::array()},
             {"metadata", json::object{{"description", ""}, {"tags", json::array()}}}});
+        (*this)(DescribeVhost{c.name, {}, {}, {}});
     }
     void operator()(const PutDelayQueue&) {}  // comes with its exchange
     void operator()(const DescribeVhost& c) {
         json::object& metadata = vhosts_.back().as_object()["metadata"].as_object();
         metadata["description"] = json_text(c.description);
         metadata["tags"] = json_texts(c.tags);
-        if (!c.default_queue_type.empty())
-            metadata["default_queue_type"] = json_text(c.default_queue_type);
-        if (!c.default_queue_type.empty() && c.default_queue_type != "classic")
-            with_other_default_.insert(c.name);
+        const ByteView type = c.default_queue_type.empty() ? queue_type_ : c.default_queue_type;
+        if (type.empty()) return;
+        metadata["default_queue_type"] = json_text(type);
+        has_other_default_[c.name] = type != "classic";
     }
     void operator()(const PutUser& c) {
         users_.push_back(json::object{
@@ -114,7 +117,7 @@ public:
         const auto word = type ? type->string() : std::nullopt;
         // RabbitMQ's import ignores the field `type`, and would apply the virtual host's default.
         amqp::Table arguments = c.arguments;
-        if (!type && with_other_default_.contains(c.vhost))
+        if (!type && has_other_default_[c.vhost])
             arguments.add_string("x-queue-type", "classic");
         queues_.push_back(json::object{
             {"name", json_text(c.name)},
@@ -182,12 +185,13 @@ public:
     }
 
 private:
+    ByteView queue_type_;
     json::array users_, vhosts_, permissions_, topic_permissions_, parameters_, policies_, queues_,
         exchanges_, bindings_, global_parameters_;
     /// The records of links precede their parameters.
     std::map<Bytes, Bytes> link_records_;
-    /// The virtual hosts whose default queue type is not classic.
-    std::set<Bytes> with_other_default_;
+    /// It is true for the virtual hosts whose default queue type is not classic.
+    std::map<Bytes, bool> has_other_default_;
     /// These are the virtual hosts and names of the queues of shovels, which precede their bindings.
     std::set<std::pair<Bytes, Bytes>> of_shovels_;
 };
@@ -195,8 +199,9 @@ private:
 }  // namespace
 
 json::object write_definitions(
-    const std::vector<MetadataCommand>& durable_commands, std::string_view version) {
-    Writer writer;
+    const std::vector<MetadataCommand>& durable_commands, std::string_view version,
+    ByteView queue_type) {
+    Writer writer(queue_type);
     for (const MetadataCommand& command : durable_commands) std::visit(writer, command);
     return writer.file(version);
 }

@@ -1,6 +1,8 @@
 #include "broker/management/views/definition_rows.h"
 
 #include "broker/core/api/nested_json.h"
+#include "broker/core/core.h"
+#include "broker/core/definitions/default_queue_type.h"
 #include "broker/core/definitions/vhost_protection.h"
 #include "broker/management/json/global_parameters.h"
 #include "broker/management/json/json_values.h"
@@ -14,14 +16,16 @@ namespace lvt::broker {
 
 namespace json = boost::json;
 
-json::object vhost_row(const Topology& topology, const VirtualHost& vhost) {
+json::object vhost_row(const Core& core, const VirtualHost& vhost) {
+    const Topology& topology = core.topology();
     const VhostDefinitions& about = topology.definitions(vhost.name());
-    const Bytes& type = about.default_queue_type;
+    const ByteView own = about.default_queue_type;
+    const ByteView type = own.empty() ? configured_queue_type(core.features()) : own;
     return {
         {"name", json_text(vhost.name())},
         {"description", json_text(about.description)},
         {"tags", json_texts(about.tags)},
-        {"default_queue_type", json_text(type.empty() ? "undefined" : type)},
+        {"default_queue_type", json_text(type.empty() ? "classic" : type)},
         {"protected_from_deletion", is_protected(topology, vhost.name())},
         {"tracing", vhost.tracing}};
 }

@@ -7,7 +7,9 @@
 
 namespace lvt::broker {
 
-[[nodiscard]] boost::json::object vhost_row(const Topology& topology, const VirtualHost& vhost);
+class Core;
+
+[[nodiscard]] boost::json::object vhost_row(const Core& core, const VirtualHost& vhost);
 // These two leave out those without limits. A row has the limits in the field `value`.
 [[nodiscard]] JsonRows user_limit_rows(const Topology& topology, NameFilter user);
 [[nodiscard]] JsonRows vhost_limit_rows(const Topology& topology, const std::vector<Bytes>& vhosts);

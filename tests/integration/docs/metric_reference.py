@@ -22,6 +22,7 @@ TOTALS = {
     "The node": "",
 }
 OBJECTS = {
+    "The type and role of each queue": "^rabbitmq_queue_info",
     "Each queue": "^rabbitmq_queue_",
     "Each stream": "_stream_",
     "Each replicated queue": "_raft_",

@@ -201,8 +201,6 @@ class Reader:
 
     def type(self, text):
         """Returns what the commands have printed. Raises AssertionError."""
-        if not shutil.which("rabbitmqadmin", path=self.environment["PATH"]):
-            text = re.sub(r"(?m)^rabbitmqadmin .*", "", text)  # ./dev test-all fetches it
         commands, *rest = SERVE.split(text)
         printed = self.run(commands)
         for arguments, commands in zip(rest[::2], rest[1::2]):

@@ -345,5 +345,61 @@ TEST_P(OperateQueues, ATailCollectsMessagesWhileItIsPolled) {
     EXPECT_FALSE(queue.tail);
 }
 
+TEST_P(OperateQueues, AMoveLeavesWhatHasArrivedFromAPositionOn) {
+    declare("q");
+    fill("q", 5);
+    MoveMessages request{.vhost = "/", .queue = "q", .to = To::nowhere};
+    request.before = peek("q", 5).messages[3].position;
+    EXPECT_EQ(broker_.administer(request).count, 3U);
+    EXPECT_EQ(drain("q"), numbers(3, 5));
+}
+
+TEST_P(OperateQueues, DelayedMessagesAreSeenAndDroppedInMemoryAndInPages) {
+    amqp::ExchangeDeclare exchange{.exchange = "later", .type = "x-delayed-message"};
+    exchange.durable = true;
+    exchange.arguments.add_string("x-delayed-type", "fanout");
+    client_.call<amqp::ExchangeDeclareOk>(1, exchange);
+    declare("q");
+    client_.call<amqp::QueueBindOk>(1, amqp::QueueBind{.queue = "q", .exchange = "later"});
+    for (int i = 0; i < 600; ++i) {
+        amqp::PropertiesBuilder properties;
+        properties.set_headers(amqp::Table().add_long("x-delay", 20'000 << (i % 3)));
+        const Bytes body = std::to_string(i) + Bytes(8000, ' ');
+        client_.publish_with(1, "later", "", properties.build(), body);
+        if (i % 20 == 0) broker_.advance(Milliseconds{20});
+    }
+    std::map<Bytes, storage::Seq> positions;
+    const auto browse = [&](ByteView search) {
+        Bodies out;
+        for (std::optional<storage::Seq> from = 0; from;) {
+            const PeekMessages request{"/", "later", 70, *from, Bytes(search), 0, true};
+            const auto seen = broker_.administer(request).seen;
+            for (const MessagePreview& one : seen->messages)
+                positions[out.emplace_back(number_of(one.message->body()))] = one.position;
+            from = seen->next;
+        }
+        return out;
+    };
+    const auto drop = [&](MoveMessages request) {
+        request.vhost = "/";
+        request.queue = "later";
+        request.to = To::nowhere;
+        request.of_exchange = true;
+        const AdminReply reply = broker_.administer(request);
+        return std::vector{reply.count, reply.left};
+    };
+    using Counts = std::vector<std::uint64_t>;
+    EXPECT_LT(broker_.core().topology().resident_bytes(), 600U * 8000 / 2);
+    EXPECT_EQ(browse(""), numbers(0, 600));
+    EXPECT_EQ(browse("599 "), Bodies{"599"});
+    EXPECT_EQ(drop({.count = 100}), (Counts{100, 0}));
+    EXPECT_EQ(
+        drop({.positions = {positions["599"], positions["7"], positions["100"]}}), (Counts{2, 1}));
+    EXPECT_EQ(browse(""), numbers(101, 599));
+    EXPECT_EQ(drop({.before = positions["596"]}), (Counts{495, 0}));
+    for (int i = 0; i < 100; ++i) broker_.advance(Milliseconds{1000});
+    EXPECT_EQ(drain("q"), (Bodies{"597", "598", "596"}));
+}
+
 }  // namespace
 }  // namespace lvt::broker

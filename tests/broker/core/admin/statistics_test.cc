@@ -379,6 +379,25 @@ TEST_P(Statistics, RatesAreOfTheLastSeconds) {
     EXPECT_EQ(rate(stats_of(*vhost().find_queue("q")->here).messages, "publish"), 0);
 }
 
+TEST_P(Statistics, AChangeAfterARestIsOneStepAtItsTime) {
+    SimClient& c = client_with_queue();
+    const auto ready_before = [&](int seconds) {
+        const StatsReading lengths = stats_of(*vhost().find_queue("q")->here).lengths;
+        const Milliseconds now = broker.clock().now().monotonic;
+        return lengths.sample(1, now - Milliseconds(seconds * 1000), now);
+    };
+    for (const std::uint64_t before : {0U, 3U}) {
+        broker.advance(Milliseconds(200'000));
+        for (int i = 0; i < 3; ++i) c.publish(1, "", "q", "x");
+        broker.run();
+        EXPECT_EQ(ready_before(0), before + 3);
+        EXPECT_EQ(ready_before(5), before);
+        broker.advance(Milliseconds(20'000));
+        EXPECT_EQ(ready_before(10), before + 3);
+        EXPECT_EQ(ready_before(25), before);
+    }
+}
+
 TEST_P(Statistics, AnIdleBrokerForgetsItsSamplesAndSleeps) {
     SimClient& c = client_with_queue();
     c.publish(1, "", "q", "x");

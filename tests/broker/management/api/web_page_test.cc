@@ -64,18 +64,15 @@ TEST(WebPage, IsPackedWhereThatIsAccepted) {
     EXPECT_LT(packed->body.size(), page("/")->body.size());
 }
 
-TEST(WebPage, ModulesLoseTheirCommentsAndKeepTheirLines) {
+TEST(WebPage, PreloadsTheModulesThatItNeedsAtOnce) {
     const WebSource sources[] = {
         {"index.html", "<!-- modules -->\n{folder}"},
-        {"late.js", "// a notice"},
-        {"main.js",
-         "  // from './late.js'\n/** a\n */\n/** b */ f(); // c\nimport a from './plot.js';"},
-        {"plot.js", "// a notice\nimport('./late.js');"}};
+        {"late.js", ""},
+        {"main.js", "// a comment\nimport a from './plot.js';"},
+        {"plot.js", "import('./late.js');"}};
     const std::vector<WebFile> files = web_files_of(sources);
     ASSERT_EQ(files.size(), 4u);
-    EXPECT_EQ(files[1].body, "");
-    EXPECT_EQ(files[2].body, "\n\n\n/** b */ f(); // c\nimport a from './plot.js';");
-    EXPECT_EQ(files[3].body, sources[3].text);
+    EXPECT_EQ(files[2].body, sources[2].text);
     const auto link = [](const WebFile& file) {
         return R"(<link rel="modulepreload" href=")" + file.path + "\">\n";
     };
