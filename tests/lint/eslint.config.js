@@ -1,11 +1,12 @@
 import js from '@eslint/js';
 
 const browser = [
-  'AbortController', 'Blob', 'Event', 'File', 'FormData', 'HTMLElement', 'HashChangeEvent',
-  'ResizeObserver', 'TextDecoder', 'TextEncoder', 'URL', 'URLSearchParams', 'addEventListener',
-  'atob', 'btoa', 'clearTimeout', 'crypto', 'dispatchEvent', 'document', 'fetch',
-  'getComputedStyle', 'history', 'isSecureContext', 'location', 'matchMedia', 'removeEventListener',
-  'scrollTo', 'sessionStorage', 'setTimeout',
+  'AbortController', 'AbortSignal', 'Blob', 'Element', 'Event', 'File', 'FormData', 'HTMLElement',
+  'HashChangeEvent', 'KeyboardEvent', 'MouseEvent', 'ResizeObserver', 'TextDecoder', 'TextEncoder',
+  'URL', 'URLSearchParams', 'addEventListener', 'atob', 'btoa', 'clearInterval', 'clearTimeout',
+  'crypto', 'dispatchEvent', 'document', 'fetch', 'getComputedStyle', 'history', 'isSecureContext',
+  'location', 'matchMedia', 'performance', 'removeEventListener', 'scrollTo', 'sessionStorage',
+  'setInterval', 'setTimeout',
 ];
 const node = ['Buffer', 'URL', '__dirname', 'clearTimeout', 'console', 'process', 'setTimeout'];
 const globals = names => Object.fromEntries(names.map(name => [name, 'readonly']));

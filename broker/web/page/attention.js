@@ -1,7 +1,7 @@
 // What needs somebody's attention, as sentences.
 
 import {path} from './address.js';
-import {bytes, counted, duration, number, rate} from './format.js';
+import {bytes, counted, duration, number, placed, rate} from './format.js';
 
 /** @import * as Api from './rows.js' */
 
@@ -12,7 +12,7 @@ import {bytes, counted, duration, number, rate} from './format.js';
 
 // A consumer that works may have this much before it. More, and it does not keep up.
 const BEHIND_SECONDS = 60;
-// A consumer may work on its messages for so long before others that wait are worth a word.
+// A consumer may hold a message for this long while others wait, in the queue or in its buffer.
 const HOLDS_SECONDS = 60;
 // A queue is listed for so long after its delivery limit has dropped a message.
 const DROPPED_MS = 24 * 3600 * 1000;
@@ -48,12 +48,12 @@ function ofNode(node) {
     ['disk', node.disk_free_alarm, 'blocks publishers: it is short of disk and has ' +
       `${bytes(node.disk_free)} left, less than ${bytes(node.disk_free_limit)}.`],
   ];
-  const about = {bad: true, subject: node.name, href: '#/nodes'};
+  const common = {bad: true, subject: node.name, href: '#/nodes'};
   for (const problem of [...node.storage_problems ?? [], ...node.login_problems ?? []]) {
     all.push([problem, true, `reports that ${problem}.`]);
   }
   return all.filter(([, is]) => is).map(([kind, , text]) =>
-    ({...about, key: `${kind} ${node.name}`, text: ` ${text}`}));
+    ({...common, key: `${kind} ${node.name}`, text: ` ${text}`}));
 }
 
 /**
@@ -85,29 +85,36 @@ function ofReplicas({queues, has_leader: hasLeader, online: reported, replicas},
  */
 function ofConsumer(consumer, waiting) {
   const seconds = consumer.unacknowledged_ms / 1000;
-  if (!waiting || !(seconds >= HOLDS_SECONDS)) return [];
+  if (!(seconds >= HOLDS_SECONDS) || (!waiting && consumer.messages_unacknowledged < 2)) return [];
   const {name, vhost} = consumer.queue;
   const channel = consumer.channel_details;
   const client = channel.user_provided_name ?? channel.connection_name;
   const held = counted(consumer.messages_unacknowledged, 'message');
   return [{
     key: `holds ${path(vhost, name, channel.name, consumer.consumer_tag)}`,
-    bad: true,
-    subject: name,
+    bad: Boolean(waiting),
+    subject: placed(name, vhost),
     text: `: ${client} has held ${held} for ${duration(seconds)} without an ack. ` +
-      `${number(waiting)} wait behind.`,
+      (waiting ? `${number(waiting)} wait behind.` : 'No other consumer can get them.'),
     href: '#' + path('queues', vhost, name),
   }];
 }
 
 /**
  * @param {Api.Queue} queue
+ * @returns {(kind: string, bad: boolean, text: string) => Sentence[]}
+ */
+const about = ({name, vhost}) => (kind, bad, text) => {
+  const href = '#' + path('queues', vhost, name);
+  return [{key: `${kind} ${href}`, bad, subject: placed(name, vhost), text, href}];
+};
+
+/**
+ * @param {Api.Queue} queue
  * @returns {Sentence[]}
  */
 function ofQueue(queue) {
-  const href = '#' + path('queues', queue.vhost, queue.name);
-  /** @type {(kind: string, bad: boolean, text: string) => Sentence[]} */
-  const say = (kind, bad, text) => [{key: `${kind} ${href}`, bad, subject: queue.name, text, href}];
+  const say = about(queue);
   const waiting = queue.messages_ready;
   if (queue.state === 'down') return say('down', true, ` is unavailable: ${WHY_DOWN}.`);
   const wait = waiting === 1 ? '1 message waits' : `${number(waiting)} messages wait`;
@@ -142,21 +149,24 @@ function ofQueue(queue) {
 function ofDropping(queue) {
   const {dropped_by_delivery_limit: count, dropped_by_delivery_limit_at: at = 0} = queue;
   if (!count || Date.now() - at > DROPPED_MS) return [];
-  const href = '#' + path('queues', queue.vhost, queue.name);
   const text = ` has dropped ${counted(count, 'message')} at its delivery limit, because no ` +
     'dead-letter queue takes them.';
-  return [{key: `dropped ${href}`, bad: true, subject: queue.name, text, href}];
+  return about(queue)('dropped', true, text);
 }
+
+/** @param {Api.Queue} queue */
+const ofDeadLetters = queue => (queue.dead_letter_problem ? about(queue)(
+  'dead letters', true, `: ${queue.dead_letter_problem}, so no queue gets its dead letters.`) : []);
 
 /**
  * Describes a shovel or federation link that moves no messages.
  * @param {import('./link_rows.js').Link} link
  * @returns {Sentence[]}
  */
-function ofLink({key, kind, name, state, broken, error, href}) {
+function ofLink({key, kind, name, vhost, state, broken, error, href}) {
   if (!broken && state !== 'stopped') return [];
   const text = broken ? `fails: ${error}` : 'is stopped until an operator starts it.';
-  return [{key, bad: broken, subject: name, text: `: this ${kind} ${text}`, href}];
+  return [{key, bad: broken, subject: placed(name, vhost), text: `: this ${kind} ${text}`, href}];
 }
 
 /**
@@ -177,7 +187,8 @@ function ofUnavailable(count, named) {
  * The worst first. `queues`: the fullest ones; `consumers`: those that have held messages longest.
  * @param {{nodes: Api.ClusterNode[], queues: Api.Queue[], consumers: Api.Consumer[],
  *          replicas?: Api.ReplicaGroup[], links?: import('./link_rows.js').Link[],
- *          unavailable?: number, dropping?: Api.Queue[], guestIsOpen?: boolean}} facts
+ *          unavailable?: number, dropping?: Api.Queue[], misrouted?: Api.Queue[],
+ *          guestIsOpen?: boolean}} facts
  * @returns {Sentence[]}
  */
 export function sentencesOf(facts) {
@@ -190,6 +201,7 @@ export function sentencesOf(facts) {
     ...ofUnavailable(Math.max(unavailable, down.length), down),
     ...links.flatMap(ofLink),
     ...(facts.dropping ?? []).flatMap(ofDropping),
+    ...(facts.misrouted ?? []).flatMap(ofDeadLetters),
     ...facts.guestIsOpen ? [OPEN_GUEST] : [],
     ...consumers.flatMap(one =>
       ofConsumer(one, one.offset_lag ?? ready.get(path(one.queue.vhost, one.queue.name)))),

@@ -11,6 +11,8 @@ import {Trouble} from './parts.js';
 /** @import * as Api from './rows.js' */
 
 const PAGE = 20;
+// The list is read again after this pause, or after ten times as long as its reading has taken.
+const FOLLOW_MS = 2000;
 
 /**
  * What was found up to `next`, which is null at the end of the queue.
@@ -42,6 +44,7 @@ async function readPages(at, search, found, count, signal, report) {
     };
     report(found);
   }
+  return found;
 }
 
 /**
@@ -57,29 +60,43 @@ function useFound(at, search, offset, time) {
   const [refusal, setRefusal] = useState(/** @type {Refusal | undefined} */ (undefined));
   const [isBusy, setBusy] = useState(false);
   const ending = useRef(new AbortController());
+  const wanted = useRef(PAGE);
+  const pause = useRef(FOLLOW_MS);
   const stop = () => {
     ending.current.abort();
     setBusy(false);
   };
   /**
+   * With `isQuiet`, the list stays as it is until all of it has been read.
    * @param {Found} from
    * @param {number} count
    */
-  const look = async (from, count) => {
+  const look = async (from, count, isQuiet = false) => {
     stop();
     const {signal} = ending.current = new AbortController();
-    setBusy(true);
-    setRefusal(undefined);
+    const began = performance.now();
+    wanted.current = from.messages.length + count;
+    setBusy(!isQuiet);
     try {
-      await readPages(at, search, from, count, signal, one => {
-        if (!signal.aborted) setFound(one);
+      const all = await readPages(at, search, from, count, signal, one => {
+        if (!signal.aborted && !isQuiet) setFound(one);
       });
+      if (signal.aborted) return;
+      setFound(all);
+      setRefusal(undefined);
+      pause.current = Math.max(FOLLOW_MS, 10 * (performance.now() - began));
     } catch (error) {
       if (signal.aborted) return;
       if (!(error instanceof Refusal)) throw error;
       setRefusal(error);
     }
-    if (!signal.aborted) setBusy(false);
+    setBusy(false);
+    const follow = () => {
+      if (signal.aborted) return;
+      if (document.hidden) setTimeout(follow, FOLLOW_MS);
+      else look(nothing, wanted.current, true);
+    };
+    setTimeout(follow, pause.current);
   };
   useEffect(() => {
     look(nothing, PAGE);
@@ -88,7 +105,7 @@ function useFound(at, search, offset, time) {
   return {
     found, refusal, isBusy, stop,
     loadMore: () => look(found ?? nothing, PAGE),
-    anew: () => look(nothing, Math.max(PAGE, found?.messages.length ?? 0)),
+    anew: () => look(nothing, wanted.current),
   };
 }
 
@@ -98,11 +115,12 @@ function useFound(at, search, offset, time) {
  * @param {string} search
  * @param {number} total
  * @param {boolean} isStream
+ * @param {string} none
  */
-function progressOf({messages, next, scanned}, search, total, isStream) {
+function progressOf({messages, next, scanned}, search, total, isStream, none) {
   const all = number(Math.max(total, scanned));
   if (search) return `${number(messages.length)} found in ${number(scanned)} of ${all} messages.`;
-  if (!messages.length) return isStream ? 'No message from here on.' : 'No message is ready.';
+  if (!messages.length) return isStream ? 'No message from here on.' : none;
   if (isStream) {
     const [first, last] = [messages[0], messages[messages.length - 1]];
     return `Offsets ${number(first.position)} to ${number(last.position)}.`;
@@ -114,11 +132,11 @@ function progressOf({messages, next, scanned}, search, total, isStream) {
 /**
  * `children`: the field of the text to search for.
  * @param {{at: string, vhost: string, name: string, search: string, total: number,
- *          isStream: boolean, offset: number, time: number,
+ *          isStream: boolean, isDelayed?: boolean, offset: number, time: number,
  *          onMoved: () => void, children: unknown}} props
  */
-export function Browse({at, vhost, name, search, total, isStream, offset, time, onMoved,
-  children}) {
+export function Browse({at, vhost, name, search, total, isStream, isDelayed, offset, time,
+  onMoved, children}) {
   const {found, refusal, isBusy, stop, loadMore, anew} = useFound(at, search, offset, time);
   const [marked, setMarked] = useState(/** @type {Set<number>} */ (new Set()));
   const messages = found?.messages ?? [];
@@ -148,18 +166,20 @@ export function Browse({at, vhost, name, search, total, isStream, offset, time, 
         onChange=${(/** @type {OnInput} */ event) => mark(messages, event.currentTarget.checked)}/>
         <span class="unseen">Choose all that are shown</span></label>`}${children}
       <span class="dim grow" role="status">
-        ${found && progressOf(found, search, total, isStream)}</span>
+        ${found && progressOf(found, search, total, isStream,
+          isDelayed ? 'No message waits.' : 'No message is ready.')}</span>
       ${isBusy && search ? html`<button onClick=${stop}>Stop</button>`
         : html`<button onClick=${anew}>Refresh</button>`}</div>
     ${found && !isStream && html`<${MessageActions} at=${at} vhost=${vhost} name=${name}
-      isSearch=${Boolean(search)}
+      isSearch=${Boolean(search)} canMove=${!isDelayed}
       total=${total} chosen=${chosen} canGoBack=${messages.some(one => deathsOf(one).length)}
       onDone=${done}/>`}
     <ol class="messages">${messages.map(one => html`<${Message} key=${one.position} at=${at}
       message=${one} chosen=${marked.has(one.position)} exact=${isStream}
       offset=${isStream ? one.position : undefined}
       onChoose=${!isStream && ((/** @type {boolean} */ is) => mark([one], is))}>
-      ${!isStream && deathsOf(one).length > 0 && html`<button onClick=${() => sendBack(one)}>
+      ${!isStream && !isDelayed && deathsOf(one).length > 0 && html`
+        <button onClick=${() => sendBack(one)}>
         Send back to its queue</button>`}<//>`)}</ol>
     ${!isBusy && found && found.next !== null && html`<nav class="pages">
       <button onClick=${loadMore}>${search ? 'Search further' : 'More'}</button></nav>`}`;

@@ -78,6 +78,20 @@ export function faultOf(file) {
 }
 
 /**
+ * Returns a file as the broker reads it. The export of one virtual host names that host only once,
+ * and in other files an entry without one belongs to "/".
+ * @param {Record<string, any>} file
+ * @returns {Record<string, Entry[] | undefined>}
+ */
+export function located(file) {
+  const {original_vhost_name: own} = file;
+  const lists = OF_VHOST.map(list =>
+    [list, file[list]?.map((/** @type {Entry} */ one) => ({vhost: own ?? '/', ...one}))]);
+  const vhosts = [...own ? [{name: own}] : [], ...file.vhosts ?? []];
+  return {...file, ...Object.fromEntries(lists), vhosts};
+}
+
+/**
  * Kinds without a change are left out.
  * @param {Record<string, Entry[] | undefined>} file
  * @param {Record<string, Entry[] | undefined>} present what the HTTP API exports

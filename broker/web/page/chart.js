@@ -2,6 +2,7 @@
 
 import {html, useEffect, useRef, useState} from './libraries.js';
 import {UNKNOWN, clock, number, rate, short} from './format.js';
+import {Plot} from './plot.js';
 
 /** @import * as Api from './rows.js' */
 
@@ -54,7 +55,7 @@ const colour = name => getComputedStyle(document.documentElement).getPropertyVal
  * @param {Line[]} lines
  * @param {number} width
  * @param {(at: number | null) => void} point
- * @returns {import('./plot.js').Plot.Options}
+ * @returns {Plot.Options}
  */
 function optionsOf(lines, width, point) {
   const axis = {
@@ -90,7 +91,7 @@ function optionsOf(lines, width, point) {
  */
 export function Chart({title, lines, perSecond = false, since = 0, known = 'all', children}) {
   const box = useRef(/** @type {HTMLElement | null} */ (null));
-  const plot = useRef(/** @type {import('./plot.js').Plot | null} */ (null));
+  const plot = useRef(/** @type {Plot | null} */ (null));
   const [pointed, setPointed] = useState(/** @type {number | null} */ (null));
   const [times, ...series] = columnsOf(lines, perSecond, since);
   /** @type {ReturnType<typeof columnsOf>} */
@@ -100,20 +101,11 @@ export function Chart({title, lines, perSecond = false, since = 0, known = 'all'
 
   useEffect(() => {
     const place = /** @type {HTMLElement} */ (box.current);
-    /** @type {typeof import('./plot.js').Plot | undefined} */
-    let Plot;
     const draw = () => {
-      if (!Plot) return;
       plot.current?.destroy();
       plot.current =
         new Plot(optionsOf(lines, place.clientWidth, setPointed), latest.current, place);
     };
-    // Numbers and tables do not wait for what draws the lines.
-    import('./plot.js').then(module => {
-      if (!place.isConnected) return;
-      Plot = module.Plot;
-      draw();
-    }, () => {});
     const resized = new ResizeObserver(draw);
     const dark = matchMedia('(prefers-color-scheme: dark)');
     resized.observe(place);

@@ -7,8 +7,10 @@ import {ask, usePolled} from './api.js';
 /** @import * as Api from './rows.js' */
 
 /**
- * `isCutOff` is true while the node that serves the page reaches no majority.
- * @typedef {{name?: string, version?: string, isCutOff: boolean, refresh: () => void}} Cluster
+ * `isCutOff` is true while the node that serves the page reaches no majority, and `isSilent` while
+ * it does not respond.
+ * @typedef {{name?: string, version?: string, isCutOff: boolean, isSilent: boolean,
+ *            refresh: () => void}} Cluster
  */
 
 /** @returns {Cluster} */
@@ -18,10 +20,11 @@ export function useCluster() {
     usePolled(signal => ask('/overview?columns=cluster_name,leveret_version', {signal}), [], 60);
   // Every user may ask for this check, and it does not wait for other nodes.
   /** @type {Polled<{reason?: string}>} */
-  const {value: health} = usePolled(signal => ask('/healthchecks/node', {signal}), []);
+  const {value: health, refusal} = usePolled(signal => ask('/healthchecks/node', {signal}), []);
   return {
     name: overview?.cluster_name, version: overview?.leveret_version, refresh,
     isCutOff: health?.reason?.includes('does not reach a majority') ?? false,
+    isSilent: refusal?.status === 0,
   };
 }
 

@@ -93,8 +93,7 @@ function Close({at}) {
   const submit = async event => {
     event.preventDefault();
     const reason = String(new FormData(event.currentTarget).get('reason')).trim();
-    // A header holds no other letters.
-    const headers = reason ? {'x-reason': reason.replace(/[^ -~]/g, '?')} : undefined;
+    const headers = {'x-reason': reason};
     const gone = await act(() =>
       ask(at, {method: 'DELETE', headers}).then(() => 'The connection is closed.'));
     if (gone) location.hash = '#/connections';

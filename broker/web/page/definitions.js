@@ -3,7 +3,7 @@
 import {html, useState} from './libraries.js';
 import {Refusal, ask, usePolled} from './api.js';
 import {path} from './address.js';
-import {changesOf, faultOf} from './changes.js';
+import {changesOf, faultOf, located} from './changes.js';
 import {counted, number} from './format.js';
 import {parse} from './json.js';
 import {act} from './parts.js';
@@ -44,7 +44,10 @@ async function previewImport(file, vhost) {
   }
   const fault = faultOf(content);
   if (fault) throw new Refusal(0, `${file.name} ${fault}.`);
-  return {content, changes: changesOf(content, await ask(placeOf(vhost)), vhost !== '')};
+  const target = vhost || content.original_vhost_name;
+  const present = await ask(placeOf(vhost));
+  const changes = changesOf(vhost ? content : located(content), present, vhost !== '');
+  return {content, changes, target};
 }
 
 /** @param {{title: string, names: string[]}} props */
@@ -85,8 +88,7 @@ function Import({vhost}) {
     setWarnings([]);
     if (!file) return;
     await act(async () => {
-      const {content, changes} = await previewImport(file, vhost);
-      setFound({content, changes});
+      setFound(await previewImport(file, vhost));
       return 'Nothing has been changed yet.';
     });
   };
@@ -108,7 +110,9 @@ function Import({vhost}) {
   return html`<section class="card"><h2>Import</h2><form onSubmit=${send}>
     <label>File <input type="file" class="file" accept=".json,application/json"
       onClick=${forget} onChange=${look}/></label>
-    ${found && html`<${Changes} changes=${found.changes}/>
+    ${found && html`${found.target && html`<p>
+        It goes to the virtual host <b>${found.target}</b>.</p>`}
+      <${Changes} changes=${found.changes}/>
       <button class="main" disabled=${!found.changes.length}>Import</button>`}</form>
     ${warnings.length > 0 && html`<h3>Warnings</h3>
       <ul>${warnings.map(line => html`<li>${line}</li>`)}</ul>`}</section>`;

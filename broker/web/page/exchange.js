@@ -5,7 +5,8 @@ import {ask, usePolled} from './api.js';
 import {link, path} from './address.js';
 import {Bindings} from './bindings.js';
 import {EffectivePolicy} from './effective_policy.js';
-import {counted} from './format.js';
+import {counted, placed} from './format.js';
+import {Messages} from './messages.js';
 import {Entries, Facts, JsonField, Trouble, act, confirmed, lack, useJsonForm} from './parts.js';
 import {Publish} from './publish.js';
 
@@ -44,12 +45,13 @@ function WhereTo({at, vhost}) {
 }
 
 /** @param {{at: string, exchange: Api.Exchange}} props */
-function Delete({at, exchange: {name, type, rights}}) {
+function Delete({at, exchange: {name, vhost, type, rights}}) {
+  const label = placed(name, vhost);
   const remove = async () => {
     const text = `Its bindings ${type === 'x-delayed-message' ? 'and delayed messages ' : ''}` +
       'are lost. Clients that publish to it get an error.';
-    if (!await confirmed({title: `Delete ${name}?`, text, action: 'Delete'})) return;
-    const gone = await act(() => ask(at, {method: 'DELETE'}).then(() => `${name} is deleted.`));
+    if (!await confirmed({title: `Delete ${label}?`, text, action: 'Delete'})) return;
+    const gone = await act(() => ask(at, {method: 'DELETE'}).then(() => `${label} is deleted.`));
     if (gone) location.hash = '#/exchanges';
   };
   const why = !name || name.startsWith('amq.') ? 'This exchange is built in.'
@@ -80,13 +82,14 @@ const About = ({exchange}) => html`<section class="card"><h2>About</h2>
   <${Entries} title="Arguments" table=${exchange.arguments}/></section>`;
 
 /** @param {import('./main.js').ScreenProps} props */
-export function Exchange({names: [vhost, name]}) {
+export function Exchange({names: [vhost, name], query}) {
   const at = `/exchanges${path(vhost, name)}`;
   /** @type {Polled<Api.Exchange>} */
-  const {value: exchange, refusal} = usePolled(signal => ask(at, {signal}), [at]);
+  const {value: exchange, refusal, refresh} = usePolled(signal => ask(at, {signal}), [at]);
   if (refusal?.status === 404)
     return html`<section class="card"><h1>${name}</h1><p>There is no such exchange in ${vhost}.</p>
       <a href="#/exchanges">All exchanges</a></section>`;
+  const noRead = lack(exchange?.rights, 'read');
   const end = {vhost, type: 'exchange', name};
   return html`
     <${Trouble} refusal=${refusal}/>
@@ -94,9 +97,14 @@ export function Exchange({names: [vhost, name]}) {
       ${vhost !== '/' && html` <a href=${link('exchanges', vhost)}>${vhost}</a>`}</p>
       <h1>${name === DEFAULT ? 'The default exchange' : name}</h1>
       ${exchange && html`<${Delete} at=${at} exchange=${exchange}/>`}</header>
+    ${exchange?.messages_delayed !== undefined && html`<section class="card">
+      <h2>Delayed messages</h2>
+      ${noRead ? html`<p class="dim">${noRead}</p>` : html`<${Messages} at=${`${at}/delayed`}
+        vhost=${vhost} name=${name} query=${query} total=${exchange.messages_delayed}
+        isDelayed=${true} onMoved=${refresh}/>`}</section>`}
     ${name === DEFAULT ? html`<section class="card"><h2>Bindings</h2>
       <p class="dim">Every queue is bound by its own name.</p></section>` : html`
-      <${Bindings} ...${end} outgoing=${true} why=${lack(exchange?.rights, 'read')}
+      <${Bindings} ...${end} outgoing=${true} why=${noRead}
         title="Bindings from this exchange" empty="There are none."/>
       <${Bindings} ...${end} why=${lack(exchange?.rights, 'write')}
         title="Bindings to this exchange" empty="No other exchange routes to this one."/>`}

@@ -3,7 +3,7 @@
 import {html} from './libraries.js';
 import {ask, usePolled} from './api.js';
 import {link, path} from './address.js';
-import {rate} from './format.js';
+import {placed, rate} from './format.js';
 import {VhostField, VhostInPath, useList, useVhosts} from './lists.js';
 import {JsonField, Trouble, VhostTag, act, useJsonForm} from './parts.js';
 
@@ -35,7 +35,7 @@ function NewExchange({vhosts, vhost: chosen}) {
       internal: form.has('internal'), arguments: args,
     };
     const made = await act(() => ask(`/exchanges${path(vhost, name)}`, {method: 'PUT', body})
-      .then(() => `${name} is ready for bindings.`));
+      .then(() => `${placed(name, vhost)} is ready for bindings.`));
     if (made) location.hash = link('exchanges', vhost, name);
   });
   return html`<details class="card"><summary>New exchange</summary><form onSubmit=${submit}>

@@ -67,4 +67,12 @@ export const moment = milliseconds => new Date(milliseconds).toLocaleString();
  * @param {number} count
  * @param {string} noun
  */
-export const counted = (count, noun) => `${number(count)} ${noun}${count === 1 ? '' : 's'}`;
+export const counted = (count, noun) =>
+  `${number(count)} ${count === 1 ? noun : `${noun.replace(/([^aeiou])y$/, '$1ie')}s`}`;
+
+/**
+ * Writes an object's name for a notice or a question: "tasks", or "tasks in shop".
+ * @param {string} name
+ * @param {string | undefined} vhost
+ */
+export const placed = (name, vhost) => (vhost && vhost !== '/' ? `${name} in ${vhost}` : name);

@@ -5,41 +5,15 @@ import {ask, hasLogin, hasToken, logOut, may} from './api.js';
 import {path, read} from './address.js';
 import {Brand, LostMajority, useCluster} from './cluster.js';
 import {Login, isReturning} from './login.js';
-import {Overview} from './overview.js';
-import {FILES, SETTINGS, TABS, placeOf, tabOf, tagsFor} from './screens.js';
+import {SETTINGS, TABS, keyOf, screenOf, tabOf, tagsFor} from './screens.js';
 
-/** @import {Place, Tab} from './screens.js' */
+/** @import {Tab} from './screens.js' */
 
 /**
  * `names` are the parts of the address that follow the screen's own name.
  * @typedef {{user: import('./api.js').User, cluster: import('./cluster.js').Cluster,
  *            names: string[], query: URLSearchParams}} ScreenProps
  */
-
-/** @type {Map<string, any>} */
-const loaded = new Map();
-
-/** @param {ScreenProps & {place: Place}} props */
-function Loaded({place: [file, part], ...props}) {
-  const [module, setModule] = useState(loaded.get(file));
-  const [failed, setFailed] = useState(false);
-  useEffect(() => {
-    let gone = false;
-    if (!module) {
-      FILES[file]().then(one => {
-        loaded.set(file, one);
-        if (!gone) setModule(one);
-      }, () => setFailed(true));
-    }
-    return () => {
-      gone = true;
-    };
-  }, []);
-  if (module) return html`<${module[part]} ...${props}/>`;
-  return failed && html`<section class="card"><h1>This screen cannot be loaded</h1>
-    <p>The broker is unreachable, or has been upgraded since the page was opened.</p>
-    <button class="main" onClick=${() => location.reload()}>Reload the page</button></section>`;
-}
 
 const Missing = () => html`<section class="card"><h1>There is no such page</h1>
   <p>The <a href="api/">HTTP API</a> and <code>leveret ctl</code> can do more than this page.</p>
@@ -100,7 +74,7 @@ function Frame({user}) {
   const isSetting = SETTINGS.some(one => one.name === first);
   // The first of the settings stands for all.
   const tabs = [...forUser(TABS), {name: settings[0].name, label: 'Settings'}];
-  const place = placeOf(names);
+  const Screen = screenOf(names) ?? Missing;
   const props = {user, cluster, names: names.slice(1), query};
   return html`<header class="top">
       <a class="skip" href="#content" onClick=${(/** @type {MouseEvent} */ event) => {
@@ -112,14 +86,12 @@ function Frame({user}) {
       <span class="user clip">${user.name}</span>
       <button class="quiet" onClick=${endLogin}>Log out</button>
     </header>
-    <main id="content" tabindex="-1" ref=${content}>
+    <main id="content" tabindex="-1" ref=${content} class=${cluster.isSilent ? 'stale' : ''}>
       ${cluster.isCutOff && html`<${LostMajority}/>`}
       ${isSetting && html`<${Tabs} tabs=${settings} label="Settings" current=${first}
         kind="below"/>`}
-      ${!names.length ? html`<${Overview} ...${props}/>`
-        : !hasOne(tagsFor(names)) ? html`<${Forbidden} tags=${tagsFor(names)}/>`
-        : place ? html`<${Loaded} key=${key} place=${place} ...${props}/>`
-        : html`<${Missing}/>`}
+      ${hasOne(tagsFor(names)) ? html`<${Screen} key=${keyOf(names)} ...${props}/>`
+        : html`<${Forbidden} tags=${tagsFor(names)}/>`}
     </main>`;
 }
 
@@ -138,6 +110,22 @@ function App() {
   return asked ? html`<${Login} onUser=${setUser}/>` : null;
 }
 
+/**
+ * The second click of a double click, and the repeats of a held Enter key, press no button but
+ * those that turn pages.
+ * @param {Event} event
+ */
+function ignoreRepeat(event) {
+  const {target} = event;
+  const isRepeat = event instanceof KeyboardEvent ? event.repeat && event.key === 'Enter'
+    : event instanceof MouseEvent && event.detail > 1;
+  if (!isRepeat || !(target instanceof Element) || target.closest('.pages')) return;
+  if (!target.closest(event.type === 'click' ? 'button' : 'button, input')) return;
+  event.preventDefault();
+  event.stopPropagation();
+}
+
+for (const type of ['click', 'keydown']) addEventListener(type, ignoreRepeat, {capture: true});
 const place = document.createElement('div');
 const said = document.createElement('div');
 said.id = 'said';

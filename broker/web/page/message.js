@@ -39,7 +39,11 @@ export function deathsOf({properties}) {
 const Deaths = ({deaths}) => html`<ul class="deaths">${deaths.map((one, i) => html`<li key=${i}>
   Dead-lettered from <b>${one.queue}</b>: ${String(one.reason)}${
     one.count > 1 && `, ${one.count} times`}${
-  typeof one.time === 'number' && `, first at ${moment(one.time * 1000)}`}</li>`)}</ul>`;
+  typeof one.time === 'number' && `, first at ${moment(one.time * 1000)}`}${
+  typeof one.exchange === 'string' && html`. It was published to ${one.exchange
+    ? html`the exchange <b>${one.exchange}</b>` : 'the default exchange'} with the key${' '}
+    <code>${[one['routing-keys']].flat().map(key => JSON.stringify(key)).join(', ')}</code>`
+}</li>`)}</ul>`;
 
 /** @param {{at: string, message: Api.Message, onLonger: (message: Api.Message) => void}} props */
 function Body({at, message, onLonger}) {
@@ -69,6 +73,7 @@ function Details({at, message, onLonger}) {
     'Exchange': message.exchange || 'the default one',
     'Routing key': message.routing_key,
     'Published': message.published_at && moment(message.published_at),
+    'Due': message.due_at && moment(message.due_at),
     'Failed deliveries': message.delivery_count || '',
     ...properties,
   };
@@ -100,6 +105,8 @@ export function Message({at, message, exact = false, chosen, offset, onChoose, c
       ${offset !== undefined && html`<span class="dim">${offset}</span>`}
       <code class="clip">${line}</code>
       ${death && html`<span class="tag wide">dead-lettered from ${death.queue}</span>`}
+      ${message.due_at && html`<span class="tag" title=${moment(message.due_at)}>
+        due in ${duration((message.due_at - Date.now()) / 1000)}</span>`}
       ${message.redelivered && html`<span class="tag wide">redelivered</span>`}
       <span class="dim wide">${counted(message.payload_bytes, 'byte')}</span>
       ${came && html`<time class="dim" title=${moment(came)}>

@@ -3,8 +3,8 @@
 import {html, useEffect, useState} from './libraries.js';
 import {Refusal, ask} from './api.js';
 import {path} from './address.js';
-import {counted, number} from './format.js';
-import {act, confirmed, opened} from './parts.js';
+import {counted, number, placed} from './format.js';
+import {act, confirmed, opened, say} from './parts.js';
 
 /** @import {EventAt, OnForm, OnInput} from './events.js' */
 /** @import * as Api from './rows.js' */
@@ -14,7 +14,7 @@ const NAMES = 20;
 
 /**
  * Which messages, and where to.
- * @typedef {{shown: Api.Message[]} | {count: number} | {all: true}} Which
+ * @typedef {{shown: Api.Message[]} | {count: number, before: number}} Which
  * @typedef {{to: string} | {where_it_died: true} | {drop: true}} Where
  * @typedef {'chosen' | 'first' | 'all'} Choice
  */
@@ -39,6 +39,13 @@ export async function move(at, which, where) {
   });
   return moved > 0;
 }
+
+/**
+ * Asks which messages are ready now. An action that is confirmed later covers only these.
+ * @param {string} at
+ * @returns {Promise<Api.Extent>}
+ */
+export const extentOf = at => ask(`${at}/peek`, {method: 'POST', body: {count: 0}});
 
 /** @param {{vhost: string, name: string, title: string, close: (answer: string) => void}} props */
 function QueueChoice({vhost, name, title, close}) {
@@ -77,41 +84,46 @@ function QueueChoice({vhost, name, title, close}) {
 /**
  * `canGoBack`: some messages here have died before. `total`: how many are ready.
  * @param {{at: string, vhost: string, name: string, total: number, chosen: Api.Message[],
- *          canGoBack: boolean, isSearch: boolean, onDone: () => void}} props
+ *          canGoBack: boolean, canMove: boolean, isSearch: boolean, onDone: () => void}} props
  */
-export function MessageActions({at, vhost, name, total, chosen, canGoBack, isSearch, onDone}) {
-  const scope = isSearch ? ' of the whole queue, whatever the search shows' : '';
+export function MessageActions({at, vhost, name, total, chosen, canGoBack, canMove, isSearch,
+  onDone}) {
   const [which, setWhich] = useState(/** @type {Choice} */ ('chosen'));
   const [count, setCount] = useState(100);
-  const {messages, what} = {
-    chosen: {
-      messages: {shown: chosen},
-      what: counted(chosen.length, 'message'),
-    },
-    first: {messages: {count}, what: `the first ${counted(count, 'message')}${scope}`},
-    all: {messages: /** @type {Which} */ ({all: true}),
-      what: `all ${counted(total, 'message')}${scope}`},
-  }[which];
   const isNone = which === 'chosen' ? !chosen.length : !total || !(count > 0);
-  /** @param {Where} where */
-  const go = async where => {
-    if (await move(at, messages, where)) onDone();
+  /** @returns {Promise<{messages: Which, what: string}>} */
+  const select = async () => {
+    if (which === 'chosen')
+      return {messages: {shown: chosen}, what: counted(chosen.length, 'message')};
+    const extent = await extentOf(at);
+    const most = which === 'all' ? extent.total : Math.min(count, extent.total);
+    return {
+      messages: {count: most, before: extent.end},
+      what: `${which === 'all' ? 'all' : 'the first'} ${counted(most, 'message')}` +
+        (isSearch ? ' of the whole queue, whatever the search shows' : ''),
+    };
   };
-  const sendBack = async () => {
+  /** @param {(what: string) => Promise<Where | false>} question */
+  const go = async question => {
+    const selected = await select().catch(error => say(error.message, true));
+    const where = selected && await question(selected.what);
+    if (where && await move(at, selected.messages, where)) onDone();
+  };
+  const sendBack = () => go(async what => {
     const text = 'Each goes to the queue that last dead-lettered it, and is delivered again.';
-    if (which !== 'chosen' && !await confirmed({title: `Send back ${what}?`, text,
-      action: 'Send back'})) return;
-    await go({where_it_died: true});
-  };
-  const moveSelected = async () => {
+    const isWanted = which === 'chosen' ||
+      await confirmed({title: `Send back ${what}?`, text, action: 'Send back'});
+    return isWanted && {where_it_died: true};
+  });
+  const moveSelected = () => go(async what => {
     const to = await opened(close => html`
       <${QueueChoice} vhost=${vhost} name=${name} title=${`Move ${what}`} close=${close}/>`);
-    if (to) await go({to});
-  };
-  const drop = async () => {
-    const text = `They are deleted from ${name}, and are not dead-lettered.`;
-    if (await confirmed({title: `Drop ${what}?`, text, action: 'Drop'})) await go({drop: true});
-  };
+    return to !== '' && {to};
+  });
+  const drop = () => go(async what => {
+    const text = `They are deleted from ${placed(name, vhost)}, and are not dead-lettered.`;
+    return await confirmed({title: `Drop ${what}?`, text, action: 'Drop'}) && {drop: true};
+  });
   return html`<div class="bar" role="group" aria-label="Do something with messages">
     <select aria-label="Which messages" value=${which}
       onChange=${(/** @type {EventAt<{value: Choice}>} */ event) =>
@@ -121,8 +133,8 @@ export function MessageActions({at, vhost, name, total, chosen, canGoBack, isSea
       <option value="all">All ${number(total)}</option></select>
     ${which === 'first' && html`<input type="number" min="1" aria-label="How many" value=${count}
       onInput=${(/** @type {OnInput} */ event) => setCount(event.currentTarget.valueAsNumber)}/>`}
-    ${canGoBack && html`<button disabled=${isNone} onClick=${sendBack}>
+    ${canMove && canGoBack && html`<button disabled=${isNone} onClick=${sendBack}>
       Send back to their queues</button>`}
-    <button disabled=${isNone} onClick=${moveSelected}>Move …</button>
+    ${canMove && html`<button disabled=${isNone} onClick=${moveSelected}>Move …</button>`}
     <button class="danger" disabled=${isNone} onClick=${drop}>Drop</button></div>`;
 }

@@ -25,11 +25,11 @@ function Start({query}) {
 /**
  * `total`: how many messages are ready.
  * @param {{at: string, vhost: string, name: string, total: number, query: URLSearchParams,
- *          isStream: boolean, onMoved: () => void}} props
+ *          isStream: boolean, isDelayed?: boolean, onMoved: () => void}} props
  */
 export function Messages({query, ...props}) {
   const search = query.get('find') ?? '';
-  const isTail = query.get('messages') === 'tail';
+  const isTail = !props.isDelayed && query.get('messages') === 'tail';
   const field = html`<${Search} label=${isTail ? 'Show those with' : 'Find text'} value=${search}
     onChange=${(/** @type {string} */ text) => change({find: text})}/>`;
   return isTail

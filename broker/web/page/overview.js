@@ -26,6 +26,7 @@ const QUEUES = 100;
 const CONSUMERS = 20;
 const DROPPED_AT = 'dropped_by_delivery_limit_at';
 const DROPPED = `name,vhost,dropped_by_delivery_limit,${DROPPED_AT}`;
+const PROBLEM = 'dead_letter_problem';
 const OVERVIEW = 'queue_totals,message_stats,started_at,replicated_queues,unavailable_queues,' +
   'guest_is_open';
 
@@ -47,20 +48,21 @@ async function load(user, {age, step}, signal) {
   const first = (count, by) => `page=1&page_size=${count}&sort=${by}&sort_reverse=true`;
   /**
    * @type {[Api.Overview, Api.Page<Api.Queue>, Api.Page<Api.Consumer>, Api.ClusterNode[],
-   *         import('./link_rows.js').Link[], Api.Page<Api.Queue>]}
+   *         import('./link_rows.js').Link[], Api.Page<Api.Queue>, Api.Page<Api.Queue>]}
    */
-  const [overview, queues, consumers, nodes, links, dropping] = await Promise.all([
+  const [overview, queues, consumers, nodes, links, dropping, misrouted] = await Promise.all([
     ask(`/overview?${samples.join('&')}&columns=${OVERVIEW}`, {signal}),
     ask(`/queues?${first(QUEUES, 'messages')}&${RECENT}&columns=${COLUMNS},arguments`, {signal}),
     ask(`/consumers?${first(CONSUMERS, 'unacknowledged_ms')}`, {signal}),
     may(user, 'monitoring') ? ask('/nodes', {signal}) : [],
     may(user, 'monitoring') ? loadLinks(signal) : [],
     ask(`/queues?${first(QUEUES, DROPPED_AT)}&columns=${DROPPED}`, {signal}),
+    ask(`/queues?${first(QUEUES, PROBLEM)}&columns=name,vhost,${PROBLEM}`, {signal}),
   ]);
   const sentences = sentencesOf({
     nodes, queues: queues.items, consumers: consumers.items, replicas: overview.replicated_queues,
     links, unavailable: overview.unavailable_queues, dropping: dropping.items,
-    guestIsOpen: overview.guest_is_open,
+    misrouted: misrouted.items, guestIsOpen: overview.guest_is_open,
   });
   return {overview, queues, sentences};
 }

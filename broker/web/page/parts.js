@@ -151,11 +151,12 @@ export async function act(work) {
 
 /**
  * Opens a dialog. `contentOf` gets what closes it; an element with the id `question` names it.
- * Resolves to what it was closed with, '' after Escape.
+ * Resolves to what it was closed with, '' after Escape, or if another dialog is open.
  * @param {(close: (answer: string) => void) => any} contentOf
  * @returns {Promise<string>}
  */
 export function opened(contentOf) {
+  if (document.querySelector('dialog[open]')) return Promise.resolve('');
   const dialog = document.createElement('dialog');
   dialog.setAttribute('aria-labelledby', 'question');
   document.body.append(dialog);

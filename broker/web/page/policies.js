@@ -3,7 +3,7 @@
 import {html} from './libraries.js';
 import {ask, may, usePolled} from './api.js';
 import {link, path} from './address.js';
-import {number} from './format.js';
+import {number, placed} from './format.js';
 import {useVhosts} from './lists.js';
 import {Trouble, VhostTag, act, confirmed} from './parts.js';
 import {KINDS, PolicyForm} from './policy_form.js';
@@ -19,9 +19,10 @@ function PolicyTable({kind, policies, mayChange, onChange}) {
   /** @param {Api.Policy} one */
   const remove = async one => {
     const text = `The next ${noun} that matches applies instead, or none.`;
-    if (!await confirmed({title: `Clear ${one.name}?`, text, action: 'Clear'})) return;
+    const label = placed(one.name, one.vhost);
+    if (!await confirmed({title: `Clear ${label}?`, text, action: 'Clear'})) return;
     await act(() => ask(at + path(one.vhost, one.name), {method: 'DELETE'})
-      .then(() => `The ${noun} ${one.name} is cleared.`));
+      .then(() => `The ${noun} ${label} is cleared.`));
     onChange();
   };
   if (policies?.length === 0) return html`<p class="dim">There are none.</p>`;

@@ -3,8 +3,9 @@
 import {html, useState} from './libraries.js';
 import {ask, usePolled} from './api.js';
 import {link, path} from './address.js';
-import {counted, number} from './format.js';
+import {counted, number, placed} from './format.js';
 import {act, confirmed, objectOf, useJsonForm} from './parts.js';
+import {Losses} from './policy_losses.js';
 
 /** @import {Polled} from './api.js' */
 /** @import {OnInput, OnSelect} from './events.js' */
@@ -93,6 +94,8 @@ export function PolicyForm({kinds, all, vhosts, draft, definition: firstDefiniti
   const [vhost, setVhost] = useState(draft.vhost ?? vhosts[0]);
   const [pattern, setPattern] = useState(draft.pattern ?? '');
   const [wantedScope, setScope] = useState(draft['apply-to'] ?? 'queues');
+  const [name, setName] = useState(draft.name ?? '');
+  const [priority, setPriority] = useState(draft.priority ?? 0);
   const [typed, setTyped] = useState(firstDefinition);
   /** @type {Polled<{policy_keys?: Record<string, string[]>}>} */
   const {value: overview} =
@@ -100,15 +103,14 @@ export function PolicyForm({kinds, all, vhosts, draft, definition: firstDefiniti
   const {at, noun, scopes} = KINDS[kind];
   const isNew = draft.name === undefined;
   const scope = scopes.includes(wantedScope) ? wantedScope : scopes[0];
-  const {isWrong, submit} = useJsonForm('definition', async (form, definition) => {
-    const name = draft.name ?? String(form.get('name'));
+  const {isWrong, submit} = useJsonForm('definition', async (_form, definition) => {
     if (isNew && all[kind].some(one => one.vhost === vhost && one.name === name)) {
       const text = `The ${noun} of this name loses its pattern and its definition.`;
       if (!await confirmed({title: `Replace ${name}?`, text, action: 'Replace'})) return;
     }
-    const body = {pattern, definition, priority: Number(form.get('priority')), 'apply-to': scope};
+    const body = {pattern, definition, priority, 'apply-to': scope};
     await act(() => ask(at + path(vhost, name), {method: 'PUT', body})
-      .then(() => `The ${noun} ${name} is set.`));
+      .then(() => `The ${noun} ${placed(name, vhost)} is set.`));
     onSet();
   });
   const skipping = skippingTypes(scope, typed, overview?.policy_keys ?? {});
@@ -119,7 +121,8 @@ export function PolicyForm({kinds, all, vhosts, draft, definition: firstDefiniti
     <form onSubmit=${submit}><div class="row">
       ${kinds.length > 1 && html`<${Choice} label="Kind" name="kind" options=${kinds}
         value=${kind} onChange=${setKind}/>`}
-      ${isNew && html`<label>Name <input name="name" required/></label>
+      ${isNew && html`<label>Name <input name="name" required
+          onInput=${(/** @type {OnInput} */ event) => setName(event.currentTarget.value)}/></label>
         <${Choice} label="Virtual host" name="vhost" options=${vhosts} value=${vhost}
           onChange=${setVhost}/>`}
       <label>Pattern <input name="pattern" placeholder="^tasks\\." required=${isNew}
@@ -128,7 +131,8 @@ export function PolicyForm({kinds, all, vhosts, draft, definition: firstDefiniti
       <${Choice} label="Applies to" name="apply-to" options=${scopes} value=${scope}
         onChange=${setScope}/>
       <label>Priority <input name="priority" type="number"
-        defaultValue=${String(draft.priority ?? 0)}/></label></div>
+        defaultValue=${String(draft.priority ?? 0)} onInput=${(/** @type {OnInput} */ event) =>
+          setPriority(Number(event.currentTarget.value))}/></label></div>
     <label>Definition, as JSON <input name="definition" required defaultValue=${firstDefinition}
       onInput=${(/** @type {OnInput} */ event) => setTyped(event.currentTarget.value)}
       placeholder=${scope === 'exchanges' ? '{"alternate-exchange": "unrouted"}'
@@ -137,5 +141,8 @@ export function PolicyForm({kinds, all, vhosts, draft, definition: firstDefiniti
     ${pattern && html`
       ${scope !== 'exchanges' && preview('queue')}
       ${kind === 'regular' && ['exchanges', 'all'].includes(scope) && preview('exchange')}`}
+    ${(pattern || !isNew) && scope !== 'exchanges' && html`<${Losses} kind=${kind}
+      policy=${{name, vhost, pattern, priority, definition: objectOf(typed) ?? {}}}
+      others=${all[kind]} skipping=${skipping}/>`}
     <button class="main">Set</button></form></section>`;
 }

@@ -1,13 +1,15 @@
 // One queue: how it does, who consumes it, what is in it.
 
-import {html, useEffect, useRef, useState} from './libraries.js';
+import {html, useRef} from './libraries.js';
 import {Refusal, ask, may, usePolled} from './api.js';
 import {change, link, only, path} from './address.js';
 import {WHY_DOWN} from './attention.js';
 import {Bindings} from './bindings.js';
 import {Chart, samplesOf} from './chart.js';
 import {EffectivePolicy} from './effective_policy.js';
-import {bytes, counted, duration} from './format.js';
+import {bytes, counted, duration, placed} from './format.js';
+import {extentOf} from './message_actions.js';
+import {Messages} from './messages.js';
 import {MqttClient, Retained, clientIdOf} from './mqtt.js';
 import {Entries, Facts, Trouble, act, confirmed, lack} from './parts.js';
 import {Publish} from './publish.js';
@@ -84,18 +86,9 @@ const Unavailable = () => html`<section class="card outage" role="status">
   <h2>This queue is unavailable: ${WHY_DOWN}.</h2>
   <p>The numbers of its messages and consumers are unknown until it is back.</p></section>`;
 
-/**
- * Looking at messages needs more of the page, which is loaded when it is first opened.
- * @param {Parameters<typeof import('./messages.js').Messages>[0] &
- *         {rights?: import('./parts.js').Rights}} props
- */
-function Messages(props) {
-  const [tools, setTools] = useState(/** @type {typeof import('./messages.js') | null} */ (null));
-  const [failed, setFailed] = useState(false);
+/** @param {Parameters<typeof Messages>[0] & {rights?: import('./parts.js').Rights}} props */
+function MessageViews(props) {
   const view = props.query.get('messages');
-  useEffect(() => {
-    if (view && !tools) import('./messages.js').then(setTools, () => setFailed(true));
-  }, [view]);
   const why = lack(props.rights, 'read');
   /**
    * @param {string} name
@@ -108,9 +101,7 @@ function Messages(props) {
         ${choice('browse', 'Browse')}${choice('tail', 'Live tail')}</div></header>
     ${!view && html`<p class="dim">
       ${why ?? 'Browsing leaves the messages in the queue.'}</p>`}
-    ${failed && html`<p class="trouble" role="alert">This part of the page cannot be loaded.
-      Reload the page.</p>`}
-    ${view && tools && html`<${tools.Messages} ...${props}/>`}</section>`;
+    ${view && html`<${Messages} ...${props}/>`}</section>`;
 }
 
 /** @param {{why?: string, onResume: () => void}} props */
@@ -128,19 +119,31 @@ function Actions({at, name, queue, refresh, onPause}) {
   // The buttons are disabled until the queue is loaded.
   const loaded = /** @type {Api.Queue} */ (queue);
   const isDown = queue?.state === 'down';
+  const label = placed(name, queue?.vhost);
   const purge = async () => {
-    const action = `Purge ${counted(loaded.messages_ready, 'message')}`;
+    // A queue that cannot be browsed, such as a damaged one, can still be purged.
+    const asked = await extentOf(at).catch(() => undefined);
+    const action = `Purge ${asked ? counted(asked.total, 'message') : 'all messages'}`;
     const text = 'Ready messages are deleted. Unacknowledged ones stay with their consumers.';
-    if (!await confirmed({title: `Purge ${name}?`, text, action})) return;
-    await act(() => ask(`${at}/contents`, {method: 'DELETE'}).then(() => `${name} is purged.`));
+    if (!await confirmed({title: `Purge ${label}?`, text, action})) return;
+    await act(async () => {
+      // A purge is much faster than a drop, but it would also take what has arrived since.
+      if (!asked || (await extentOf(at)).end === asked.end) {
+        await ask(`${at}/contents`, {method: 'DELETE'});
+        return `${label} is purged.`;
+      }
+      const body = {count: asked.total, before: asked.end, drop: true};
+      const {moved} = await ask(`${at}/move`, {method: 'POST', body});
+      return `${label} is purged of ${counted(moved, 'message')}. Newer ones stay.`;
+    });
     refresh();
   };
   const remove = async () => {
     const messages = isDown ? 'An unknown number of messages' : counted(loaded.messages, 'message');
     const where = loaded.vhost === '/' ? '' : `It is in the virtual host ${loaded.vhost}. `;
-    const text = `${where}${messages} and its bindings are lost.`;
+    const text = `${where}${messages} and its bindings are lost, and so are any that still arrive.`;
     if (!await confirmed({title: `Delete ${name}?`, text, action: 'Delete'})) return;
-    const gone = await act(() => ask(at, {method: 'DELETE'}).then(() => `${name} is deleted.`));
+    const gone = await act(() => ask(at, {method: 'DELETE'}).then(() => `${label} is deleted.`));
     if (gone) location.hash = '#/queues';
   };
   const noChange = lack(queue?.rights, 'configure');
@@ -208,6 +211,9 @@ export function Queue({user, names: [vhost, name], query}) {
     return html`${title}<${Retained} vhost=${vhost} query=${query}/>
       ${queue && html`<${About} queue=${queue}/>`}`;
   return html`${title}
+    ${queue?.dead_letter_problem && html`<section class="card outage" role="status">
+      <p><b>No queue gets the dead letters of this one</b>, because${' '}
+        ${queue.dead_letter_problem}.</p></section>`}
     ${queue?.paused && html`<${Paused} why=${lack(queue.rights, 'configure')}
       onResume=${() => pause(false)}/>`}
     <div class="pair">
@@ -227,7 +233,7 @@ export function Queue({user, names: [vhost, name], query}) {
     ${queue && isStream && html`<${Offsets} at=${at} queue=${queue} refresh=${refresh}/>`}
     ${queue?.consumer_details && html`<${Consumers} consumers=${queue.consumer_details}/>`}
     ${showsMqtt && clientId && html`<${MqttClient} vhost=${vhost} id=${clientId}/>`}
-    <${Messages} at=${at} vhost=${vhost} name=${name} query=${query} isStream=${isStream}
+    <${MessageViews} at=${at} vhost=${vhost} name=${name} query=${query} isStream=${isStream}
       total=${queue?.messages_ready ?? 0} rights=${queue?.rights} onMoved=${refresh}/>
     <${Publish} vhost=${vhost} queue=${name} onSent=${refresh}/>
     ${bindings}

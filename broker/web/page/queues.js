@@ -3,7 +3,7 @@
 import {html, useState} from './libraries.js';
 import {Refusal, ask, usePolled} from './api.js';
 import {change, link, path} from './address.js';
-import {counted, number} from './format.js';
+import {counted, number, placed} from './format.js';
 import {VhostField, VhostInPath, useVhosts} from './lists.js';
 import {COLUMNS, QueueTable, RECENT, keyOf} from './queue_table.js';
 import {
@@ -29,7 +29,7 @@ async function deleteEach(queues, below, done) {
       await ask(`/queues${path(vhost, name)}${below}`, {method: 'DELETE'});
     } catch (error) {
       if (!(error instanceof Refusal)) throw error;
-      failed.push(`${name}: ${error.message}`);
+      failed.push(`${placed(name, vhost)}: ${error.message}`);
     }
   }
   const count = queues.length - failed.length;
@@ -42,17 +42,23 @@ async function deleteEach(queues, below, done) {
 function NewQueue({vhosts, vhost: chosen}) {
   const [type, setType] = useState('');
   const {isWrong, submit} = useJsonForm('arguments', async (form, args) => {
-    const [name, vhost, age, size] =
-      ['name', 'vhost', 'age', 'size'].map(field => String(form.get(field) ?? ''));
+    const [name, vhost, age, size, exchange, key] =
+      ['name', 'vhost', 'age', 'size', 'dead_letter_exchange', 'dead_letter_key']
+        .map(field => String(form.get(field) ?? ''));
     const body = {durable: true, arguments: {
       ...args,
+      ...(exchange || key) && {'x-dead-letter-exchange': exchange},
+      ...key && {'x-dead-letter-routing-key': key},
       ...type && {'x-queue-type': type},
       ...age && {'x-max-age': age},
       ...size && {'x-max-length-bytes': Math.round(Number(size) * 1e6)},
     }};
     const made = await act(async () => {
-      await ask(`/queues${path(vhost, name)}`, {method: 'PUT', body});
-      return `${name} is ready for messages.`;
+      const at = `/queues${path(vhost, name)}`;
+      await ask(at, {method: 'PUT', body});
+      const {dead_letter_problem: problem} = await ask(`${at}?columns=dead_letter_problem`);
+      const state = problem ? `is created, but ${problem}` : 'is ready for messages';
+      return `${placed(name, vhost)} ${state}.`;
     });
     if (made) location.hash = link('queues', vhost, name);
   });
@@ -64,10 +70,14 @@ function NewQueue({vhosts, vhost: chosen}) {
         onChange=${(/** @type {OnInput} */ event) => setType(event.currentTarget.value)}>
         <option value="">the virtual host's default</option>
         <option>classic</option><option>quorum</option><option>stream</option></select></label>
-      ${type === 'stream' && html`
+      ${type === 'stream' ? html`
         <label>Maximum age <input name="age" placeholder="7D" pattern="[1-9][0-9]*[YMDhms]"
           title="A number and one of Y, M, D, h, m and s"/></label>
-        <label>Maximum size in MB <input name="size" type="number" min="1" step="any"/></label>`}
+        <label>Maximum size in MB <input name="size" type="number" min="1" step="any"/></label>`
+      : html`
+        <label>Dead-letter exchange <input name="dead_letter_exchange"/></label>
+        <label>Dead-letter routing key <input name="dead_letter_key"
+          title="Without an exchange, this names the queue that gets the dead letters"/></label>`}
       <${JsonField} label="Arguments" name="arguments" isWrong=${isWrong}
         example=${{'x-message-ttl': 60000}}/>
       <button class="main">Create</button></form></details>`;
@@ -84,7 +94,7 @@ function Actions({chosen, onDone}) {
   const start = async (action, text, below, done) => {
     const queues = [...chosen.values()];
     // A search or another page may hide some of the chosen queues.
-    const all = queues.map(({name, vhost}) => (vhost === '/' ? name : `${name} in ${vhost}`));
+    const all = queues.map(({name, vhost}) => placed(name, vhost));
     const what = all.length === 1 ? all[0] : counted(all.length, 'queue');
     const names = all.length > 1 ? `${all.join(', ')}. ` : '';
     if (!await confirmed({title: `${action} ${what}?`, text: names + text, action})) return;

@@ -86,6 +86,7 @@ export type Queue = {
   durable: boolean, auto_delete: boolean, exclusive: boolean, arguments: Table,
   delivery_limit?: number | string, messages_delayed?: number, messages_dlx?: number,
   dropped_by_delivery_limit?: number, dropped_by_delivery_limit_at?: number,
+  dead_letter_problem?: string, message_bytes_ready?: number,
   policy?: string | null, operator_policy?: string | null, declared_by?: string, rights?: Rights,
   effective_policy_definition?: Table,
   consumers: number, consumer_details?: Consumer[],
@@ -103,15 +104,21 @@ export type Message = {
   position: number, exchange: string, routing_key: string,
   payload: string, payload_encoding: string, payload_bytes: number,
   properties: {headers?: Table} & Table,
-  published_at?: number, redelivered?: boolean, delivery_count?: number,
+  published_at?: number, redelivered?: boolean, delivery_count?: number, due_at?: number,
 };
 
+/** `total` messages were ready, and all later ones have a position from `end` on. */
+export type Extent = {total: number, end: number};
+
 /** This is an entry of the `x-death` header. Clients can put any value into its other fields. */
-export type Death = {queue: string, reason?: unknown, count?: any, time?: unknown};
+export type Death = {
+  queue: string, reason?: unknown, count?: any, time?: unknown,
+  exchange?: unknown, 'routing-keys'?: unknown,
+};
 
 export type Exchange = {
   name: string, vhost: string, type: string, durable: boolean, auto_delete: boolean,
-  internal: boolean,
+  internal: boolean, messages_delayed?: number,
   arguments: Table, policy?: string | null, rights?: Rights, message_stats?: Counters,
 };
 

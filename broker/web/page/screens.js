@@ -1,5 +1,27 @@
 // The tabs, and which screen each address names. The addresses include all of RabbitMQ's.
 
+import {path} from './address.js';
+import {Channel, Channels} from './channels.js';
+import {ClusterName} from './cluster_name.js';
+import {Connection, Connections} from './connections.js';
+import {Definitions} from './definitions.js';
+import {DeprecatedFeatures} from './deprecated_features.js';
+import {Exchange} from './exchange.js';
+import {Exchanges} from './exchanges.js';
+import {FeatureFlags} from './feature_flags.js';
+import {Federation, Upstream} from './federation.js';
+import {Links} from './links.js';
+import {Log} from './log.js';
+import {Nodes} from './nodes.js';
+import {Overview} from './overview.js';
+import {Policies} from './policies.js';
+import {Queue} from './queue.js';
+import {Queues} from './queues.js';
+import {Shovel, Shovels} from './shovels.js';
+import {User} from './user.js';
+import {Users} from './users.js';
+import {Vhost, Vhosts} from './vhosts.js';
+
 /**
  * `name` is the first part of the tab's address. A user needs one of the `tags` to see it.
  * @typedef {{name: string, label: string, tags?: string[]}} Tab
@@ -48,57 +70,42 @@ export function tagsFor(address) {
   return [...TABS, ...SETTINGS].find(one => one.name === name)?.tags;
 }
 
-// All but the first screen are loaded when they are first opened.
-export const FILES = {
-  channels: () => import('./channels.js'),
-  cluster_name: () => import('./cluster_name.js'),
-  connections: () => import('./connections.js'),
-  definitions: () => import('./definitions.js'),
-  deprecated_features: () => import('./deprecated_features.js'),
-  exchange: () => import('./exchange.js'),
-  exchanges: () => import('./exchanges.js'),
-  feature_flags: () => import('./feature_flags.js'),
-  federation: () => import('./federation.js'),
-  links: () => import('./links.js'),
-  log: () => import('./log.js'),
-  nodes: () => import('./nodes.js'),
-  policies: () => import('./policies.js'),
-  queue: () => import('./queue.js'),
-  queues: () => import('./queues.js'),
-  shovels: () => import('./shovels.js'),
-  user: () => import('./user.js'),
-  users: () => import('./users.js'),
-  vhosts: () => import('./vhosts.js'),
-};
-/** @typedef {[keyof typeof FILES, string]} Place A screen's file, and the name that it exports. */
-
 /**
+ * Returns the component that shows an address, if there is one.
  * @param {string[]} address
- * @returns {Place | undefined}
  */
-export function placeOf(address) {
+export function screenOf(address) {
   const [first, ...names] = address;
-  if (first === 'links') return ['links', 'Links'];
+  if (first === 'links') return Links;
   // An object in a virtual host has two names.
   const isList = names.length < 2;
-  /** @type {Record<string, Place>} */
-  const places = {
-    'queues': isList ? ['queues', 'Queues'] : ['queue', 'Queue'],
-    'exchanges': isList ? ['exchanges', 'Exchanges'] : ['exchange', 'Exchange'],
-    'connections': ['connections', names.length ? 'Connection' : 'Connections'],
-    'channels': ['channels', names.length ? 'Channel' : 'Channels'],
-    'shovels': ['shovels', isList ? 'Shovels' : 'Shovel'],
-    'federation': ['federation', isList ? 'Federation' : 'Upstream'],
-    'nodes': ['nodes', 'Nodes'],
-    'log': ['log', 'Log'],
-    'users': names.length ? ['user', 'User'] : ['users', 'Users'],
-    'vhosts': ['vhosts', names.length ? 'Vhost' : 'Vhosts'],
-    'policies': ['policies', 'Policies'],
-    'definitions': ['definitions', 'Definitions'],
-    'cluster-name': ['cluster_name', 'ClusterName'],
-    'feature-flags': ['feature_flags', 'FeatureFlags'],
-    'deprecated-features': ['deprecated_features', 'DeprecatedFeatures'],
+  /** @type {Record<string, (props: import('./main.js').ScreenProps) => unknown>} */
+  const screens = {
+    '': Overview,
+    'queues': isList ? Queues : Queue,
+    'exchanges': isList ? Exchanges : Exchange,
+    'connections': names.length ? Connection : Connections,
+    'channels': names.length ? Channel : Channels,
+    'shovels': isList ? Shovels : Shovel,
+    'federation': isList ? Federation : Upstream,
+    'nodes': Nodes,
+    'log': Log,
+    'users': names.length ? User : Users,
+    'vhosts': names.length ? Vhost : Vhosts,
+    'policies': Policies,
+    'definitions': Definitions,
+    'cluster-name': ClusterName,
+    'feature-flags': FeatureFlags,
+    'deprecated-features': DeprecatedFeatures,
   };
   const tab = tabOf(address);
-  return Object.hasOwn(places, tab) ? places[tab] : undefined;
+  return Object.hasOwn(screens, tab) ? screens[tab] : undefined;
 }
+
+/**
+ * Addresses with the same key share their screen's state and focus. The virtual host in the
+ * address of a list only narrows it.
+ * @param {string[]} address
+ */
+export const keyOf = address => (screenOf(address) === Queues || screenOf(address) === Exchanges
+  ? address[0] : path(...address));

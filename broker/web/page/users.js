@@ -54,7 +54,8 @@ async function addUser(form) {
     const all = {configure: '.*', write: '.*', read: '.*'};
     await ask(`/permissions${path(vhost, name)}`, {method: 'PUT', body: all});
   }
-  return `${name} may log in.`;
+  return password ? `${name} may log in.`
+    : `${name} has no password, and can log in only with a certificate.`;
 }
 
 /** @param {{vhosts: string[]}} props */

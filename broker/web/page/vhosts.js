@@ -90,7 +90,10 @@ function About({at, about, onSet}) {
   /** @param {OnForm} event */
   const submit = event => {
     event.preventDefault();
-    return put(Object.fromEntries(new FormData(event.currentTarget)), `${about.name} is changed.`);
+    const body = Object.fromEntries(new FormData(event.currentTarget));
+    // The type that is shown may be the node's default, which must not become the host's own.
+    if (body.default_queue_type === about.default_queue_type) delete body.default_queue_type;
+    return put(body, `${about.name} is changed.`);
   };
   const trace = () => put({tracing: !about.tracing},
     about.tracing ? 'Tracing has stopped.' : 'Messages are traced.');

@@ -365,7 +365,8 @@ class Forms(PageCase):
         page.fill("description", "changed")
         page.click("Save")
         page.reads("/ is changed.")
-        self.assertEqual("undefined", self.get("/vhosts/%2F")["default_queue_type"])
+        root, = (one for one in self.get("/definitions")["vhosts"] if one["name"] == "/")
+        self.assertNotIn("default_queue_type", root["metadata"])
         self.has_no_errors()
 
 

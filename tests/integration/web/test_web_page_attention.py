@@ -2,6 +2,8 @@
 
 import time
 
+import pika
+
 import leveret_broker
 from file_faults import ctl
 from leveret_broker import needs_own_broker
@@ -23,6 +25,17 @@ class Attention(PageCase):
         self.channel.basic_publish("amq.topic", "wake", b"up")
         self.channel.basic_qos(prefetch_count=5)
         self.channel.basic_consume(self.queue("tasks", *[b"task"] * 100), lambda *_: None)
+        self.done(201, "PUT", "/vhosts/billing", {})
+        with pika.BlockingConnection(pika.ConnectionParameters(
+                "127.0.0.1", self.broker.port, "billing", heartbeat=0)) as other:
+            greedy = other.channel()
+            greedy.queue_declare("invoices")
+            for _ in range(3):
+                greedy.basic_publish("", "invoices", b"invoice")
+            greedy.basic_consume("invoices", lambda *_: None)
+            self.watch_incidents()
+
+    def watch_incidents(self):
         self.open()
         page = self.browser
 
@@ -36,10 +49,16 @@ class Attention(PageCase):
 
         reads_while_the_queue_grows("its consumer does not keep up.")
         reads_while_the_queue_grows("tasks: shop has held 5 messages for ")
+        reads_while_the_queue_grows("No other consumer can get them.")
+        self.assertRegex(page.text, "invoices in billing: .* has held 3 messages")
         self.assertNotIn("sleeper", page.first(".attention").text)
         ctl(self.broker.data_dir, "set_disk_free_limit", "900TB")
         page.reads("blocks publishers: it is short of disk and has ")
-        self.has_no_errors()
+        self.go("#/queues/%2F/tasks")
+        page.click("Publish a message")
+        page.click("Publish")
+        page.reads("publishers are blocked by an alarm")
+        self.had_refusal(503)
 
     def test_a_delivery_limit_that_drops_is_on_the_page_and_once_in_the_log(self):
         self.queue("full", *[b"x"] * 3)

@@ -4,6 +4,8 @@ import base64
 import json
 import urllib.request
 
+import pika
+
 import leveret_broker
 from browser import Browser
 from cluster_nodes import OperateCase, connect
@@ -24,9 +26,10 @@ class Outage(OperateCase):
             for _ in range(count):
                 channel.basic_publish("", name, b"x")
 
-    def get(self, node, path):
+    def get(self, node, path, body=None):
         request = urllib.request.Request(
             f"http://127.0.0.1:{node.broker.http_port}/api{path}",
+            None if body is None else json.dumps(body).encode(),
             headers={"Authorization": "Basic " + base64.b64encode(b"guest:guest").decode()})
         with urllib.request.urlopen(request) as response:
             return json.load(response)
@@ -50,6 +53,24 @@ class Outage(OperateCase):
         self.assertEqual({"messages": 2, "unavailable_queues": 1},
                          self.get(third, "/vhosts/%2F?columns=messages,unavailable_queues"))
         self.assertEqual(1, self.get(third, "/overview")["unavailable_queues"])
+
+    def test_any_node_shows_and_drops_delayed_messages(self):
+        cluster = self.cluster(replicate="durable")
+        cluster.await_streams()
+        with connect(cluster.nodes[0]) as connection:
+            channel = connection.channel()
+            channel.confirm_delivery()
+            channel.exchange_declare("later", "x-delayed-message", durable=True,
+                                     arguments={"x-delayed-type": "direct"})
+            for body in "abc":
+                channel.basic_publish("later", "", body, pika.BasicProperties(
+                    headers={"x-delay": 3_600_000}))
+        at = "/exchanges/%2F/later/delayed"
+        for node, expected in zip(cluster.nodes, ("abc", "bc", "c")):
+            seen = self.get(node, f"{at}/peek", {})["messages"]
+            self.assertEqual(expected, "".join(one["payload"] for one in seen))
+            drop = {"positions": [seen[0]["position"]], "drop": True}
+            self.assertEqual(1, self.get(node, f"{at}/move", drop)["moved"])
 
     def test_counts_are_unknown_while_nodes_are_down(self):
         cluster = self.cluster(replicate="quorum")
