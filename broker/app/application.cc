@@ -5,6 +5,7 @@
 #include "broker/core/context/message_clock.h"
 #include "broker/node/set_aside.h"
 
+#include <boost/json/serialize.hpp>
 #include <fcntl.h>
 
 #include <algorithm>

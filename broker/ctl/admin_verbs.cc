@@ -4,6 +4,7 @@
 #include "protocol/base/json_fields.h"
 #include "protocol/base/text.h"
 
+#include <boost/json/serialize.hpp>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
