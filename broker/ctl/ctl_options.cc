@@ -91,6 +91,8 @@ void unmask(std::string& word) {
 std::vector<std::pair<std::string, std::string>> unknown_options(const CLI::App& app) {
     std::vector<std::pair<std::string, std::string>> out;
     for (const std::string& word : app.remaining()) {
+        // It ends the options, so that an argument may begin with a dash.
+        if (word == "--") continue;
         const std::size_t equals = word.find('=');
         out.emplace_back(
             word.substr(0, equals), equals == std::string::npos ? "" : word.substr(equals + 1));

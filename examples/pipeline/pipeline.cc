@@ -12,7 +12,9 @@
 using namespace std::chrono_literals;
 
 std::string check(const leveret::Delivery& job) {
-    return std::to_string(std::stoul(std::string(job.body())));  // It throws unless it is a number.
+    if (job.body().find_first_not_of("0123456789") != std::string_view::npos)
+        throw std::runtime_error("no amount");
+    return std::string(job.body());
 }
 
 std::string charge(const leveret::Delivery& job) {

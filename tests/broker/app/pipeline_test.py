@@ -100,7 +100,7 @@ class Kills(PipelineCase):
         self.assertEqual(0, process.returncode)
         failures = collections.Counter((self.folder / "log").read_text().splitlines())
         self.assertEqual({"a handler has thrown: bank is busy": 2,
-                          "a handler has thrown: stoul": 5}, failures)
+                          "a handler has thrown: no amount": 5}, failures)
 
     def test_stops_cleanly_at_a_signal(self):
         process = self.start()
