@@ -51,11 +51,15 @@ class Answers(PageCase):
         page.reads("q is purged of 2 messages.")
         self.assertEqual(["newer"], self.bodies("q"))
 
+        # The button must not move between the two clicks, so the list is closed.
+        page.click("Browse")
+        page.reads("Browsing leaves the messages in the queue.")
         page.click("Publish a message")
         button = page.first("details[open] button.main")
         ActionChains(page.driver).double_click(button).perform()
-        page.reads("2 messages.")
+        page.reads("The message is in the queue.")
         page.driver.execute_script("arguments[0].click(); arguments[0].click()", button)
+        page.click("Browse")
         page.reads("3 messages.")
         self.assertEqual(["newer", "", ""], self.bodies("q"))
         self.has_no_errors()
