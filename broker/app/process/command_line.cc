@@ -76,8 +76,7 @@ void add_inspect_options(CLI::App& inspect, Options& options) {
     inspect.add_option("directory", given.directory, "the data directory, in use or not")
         ->required()
         ->check(fault_of_path);
-    inspect.add_option("queue", given.peek, "QUEUE [COUNT [TEXT]]: show or search its messages")
-        ->expected(0, 3);
+    inspect.add_option("queue", given.peek, "QUEUE [COUNT [TEXT]]: show or search its messages");
     inspect.add_option("-p,--vhost", given.vhost, "the virtual host, instead of /");
     inspect.add_option(
         "--scratch", given.scratch, "where the copy of a stopped store goes, instead of /tmp");
