@@ -10,7 +10,10 @@ Requester::Requester(Engine& engine, Publish publish)
 
 Abort Requester::request(
     const Bytes& id, Outgoing message, Milliseconds timeout, Finished<broker::MessagePtr> done) {
-    if (ending_) return done(*ending_), nullptr;
+    if (ending_) {
+        done(*ending_);
+        return nullptr;
+    }
     const Milliseconds deadline = engine_.now() + timeout;
     pending_.emplace(id, Pending{deadline, std::move(done)});
     deadlines_.emplace(deadline, id);
