@@ -61,6 +61,8 @@ Result<void> Application::bind() {
     Result<std::unique_ptr<ClusterMember>> member = ClusterMember::bind(node_);
     if (member.has_error()) return member.error();
     node_.member = std::move(*member);
+    // A member knows its full name only once it has its port.
+    node_.pids = PidNames::of_process(config.node_name, node_.clock.now().wall);
     const ClientPorts::Protocol amqp{"amqp", "listeners", make_amqp_session, config.proxy_protocol};
     LVT_TRY(node_.clients.listen(config.listeners, false, amqp));
     LVT_TRY(node_.clients.listen(config.tls_listeners, true, amqp));

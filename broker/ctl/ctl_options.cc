@@ -199,6 +199,7 @@ Result<CtlOptions> parse_with(
     for (std::string& word : words) unmask(word);
     for (auto& [name, value] : values) unmask(value);
     unmask(node);
+    unmask(options.vhost);
 
     options.node_given = !node.empty();
     options.program = program_name(argv[0]);

@@ -1,7 +1,6 @@
 // Verbs about runtime parameters, feature flags, the log, upgrades, and a report of everything.
 #include "broker/amqp_client/uri_secrets.h"
 #include "broker/auth/password_hash.h"
-#include "broker/core/api/nested_json.h"
 #include "broker/core/topology/vhost_parameter.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
@@ -34,19 +33,28 @@ std::string shown_value(const std::string& typed) {
     return hidden == canonical ? typed : hidden;
 }
 
-int run_set_parameter(VerbContext& context) {
-    context.banner(
-        context.expand(R"(Setting runtime parameter "{1}" for component "{0}" to ")") +
-        shown_value(context.options.args[2]) + context.expand(R"(" in vhost "{vhost}" ...)"));
+/// Only an import accepts the component federation, whose parameters are stored but have no effect.
+int import_parameter(VerbContext& context) {
+    if (const auto fault = fault_of_vhost(context)) return complain(context, *fault);
     const std::vector<std::string>& args = context.options.args;
-    if (args[0] != "federation") return send_request(context);
-    // Only an import accepts this component, whose parameters are stored but have no effect.
+    boost::system::error_code error;
     const json::object parameter{
         {"vhost", context.options.vhost},
         {"component", args[0]},
         {"name", args[1]},
-        {"value", parse_nested_json(args[2])}};
-    return send_request(context, {{"parameters", json::array{parameter}}}, "POST /definitions");
+        {"value", json::parse(args[2], error)}};
+    if (error) return complain(context, {"JSON decoding error. Reason: badarg", kExitUnavailable});
+    ControlReply reply = context.ask("POST /definitions", {{"parameters", json::array{parameter}}});
+    if (reply.has_error()) reply = explain_definition(context, reply.error());
+    return reply.has_error() ? complain(context, reply.error()) : print_warnings(context, *reply);
+}
+
+int run_set_parameter(VerbContext& context) {
+    context.banner(
+        context.expand(R"(Setting runtime parameter "{1}" for component "{0}" to ")") +
+        shown_value(context.options.args[2]) + context.expand(R"(" in vhost "{vhost}" ...)"));
+    return context.options.args[0] == "federation" ? import_parameter(context)
+                                                   : send_request(context);
 }
 
 /// Hides access keys, and the passwords in the URIs of any other parameter.

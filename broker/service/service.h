@@ -90,8 +90,8 @@ struct NodeContext : NodeParts {
     http::Handler* api = nullptr;
 
     std::vector<std::unique_ptr<Service>> services;
-    /// These name the connections and channels of this start.
-    const PidNames pids = PidNames::of_process(config.node_name, clock.now().wall);
+    /// These name the connections and channels of this start. They are set before attach().
+    PidNames pids;
     /// The node accepts no clients until `leveret ctl revive`. The core's thread owns this.
     bool is_under_maintenance = false;
 };

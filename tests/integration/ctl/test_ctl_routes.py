@@ -83,6 +83,26 @@ class Routes(CtlCase):
         self.assertEqual((r"a\nb\x1b", 7, "rejected in queue 'jobs'"),
                          (payload, json.loads(headers)["id"], died))
 
+    def test_delayed_messages_can_be_seen_and_dropped(self):
+        channel = self.connect().channel()
+        channel.confirm_delivery()
+        channel.exchange_declare("later", "x-delayed-message", durable=True,
+                                 arguments={"x-delayed-type": "direct"})
+        for number in range(4):
+            channel.basic_publish("later", "k", str(number), pika.BasicProperties(
+                headers={"x-delay": 3_600_000 + 1000 * number}))
+        rows = self.rows("peek_delayed_messages", "later")
+        self.assertEqual(list("0123"), [row["payload"] for row in rows])
+        self.assertRegex(rows[0]["due_at"], r"^\d{4}-.*Z$")
+        self.ctl("drop_delayed_messages", "later", "--positions", str(rows[1]["position"]))
+        self.ctl("drop_delayed_messages", "later", "1")
+        self.assertEqual(list("23"),
+                         [row["payload"] for row in self.rows("peek_delayed_messages", "later")])
+        self.assertEqual([{"dropped": 2, "left": 0}],
+                         self.rows("drop_delayed_messages", "later", "all"))
+        self.ctl("peek_delayed_messages", "amq.direct", code=65)
+        self.ctl("peek_delayed_messages", "absent", code=69)
+
 
 if __name__ == "__main__":
     unittest.main()
