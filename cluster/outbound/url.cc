@@ -53,6 +53,9 @@ std::optional<Url> parse_url(std::string_view text) {
     if (parsed.has_error() || parsed->scheme().size() != text.find(kAuthorityMark) ||
         (parsed->has_port() && parsed->port_number() == 0))
         return std::nullopt;
+    // Boost 1.81 takes what follows a port or an IPv6 address for a path, even without a slash.
+    if (!parsed->encoded_path().empty() && parsed->encoded_path().front() != '/')
+        return std::nullopt;
     // The parts follow each other, with a delimiter between some of them.
     const auto take = [&text](std::size_t size, std::size_t delimiter) {
         const std::string_view part = text.substr(0, size);
