@@ -150,7 +150,6 @@ private:
             set(CURLOPT_POSTFIELDSIZE, static_cast<long>(request.body.size()));
             set(CURLOPT_COPYPOSTFIELDS, request.body.c_str());
             set(CURLOPT_CUSTOMREQUEST, request.method.c_str());
-            add_header("Expect:");
         }
         set(CURLOPT_HTTPHEADER, headers_);
         if (!request.connect_host.empty()) {
