@@ -241,6 +241,9 @@ void Formation::seek_cluster() {
             fmt::format(
                 "this node has set its damaged data aside, and waits for a member of cluster {}",
                 to_text(node_.options.rejoins)));
+    if (!member && !peers_.has_list() && !listings_.last_error().empty())
+        return node_.status(
+            LogLevel::info, fmt::format("no cluster is founded yet: {}", listings_.last_error()));
     if (!member) return founding_.tick();
     founding_.cancel();
     if (member->hello.cluster->has_founder(node_.state.id))
