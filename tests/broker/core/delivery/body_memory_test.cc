@@ -172,11 +172,12 @@ TEST_F(BodyMemory, ADiskAlarmBlocksOnlyAResultThatIsLargerThanItsJob) {
 
 TEST_F(BodyMemory, AResultBeforeItsJobPassesWithTheNextDelivery) {
     fill("jobs", 1, 1'000);
+    ASSERT_TRUE(boss.get(1, "jobs", false));
+    SimClient& early = worker("jobs", 1);
     set_alarm(true);
-    SimClient& early = client();
-    early.open_channel(2);
-    early.publish(2, "", "dead", "result");
-    early.consume(1, "jobs");
+    early.publish(1, "", "dead", "result");
+    early.expect<amqp::ConnectionBlocked>();
+    boss.nack(1, 1, false, true);
     broker.run();
     EXPECT_EQ(broker.queue("dead").messages_ready, 1U);
 }
