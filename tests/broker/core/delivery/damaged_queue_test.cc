@@ -59,24 +59,21 @@ protected:
     SimBroker broker{options()};
 };
 
-TEST_F(StoredBacklog, RetiredMessagesLeaveTheScratchFile) {
+TEST_F(StoredBacklog, PersistentMessagesNeverReachTheScratchFile) {
     for (int round = 0; round < 2; ++round) {
         fill("q", round * 4000, (round + 1) * 4000);
-        EXPECT_GT(broker.store().pages(), 0u);
-        retire();
         EXPECT_EQ(broker.store().pages(), 0u);
+        retire();
     }
     EXPECT_EQ(broker.queue("q").messages_ready, 8000u);
     EXPECT_EQ(drain("q"), numbers_below(8000));
     EXPECT_EQ(queue("q").order.ready_body_bytes(), 0u);
 }
 
-TEST_F(StoredBacklog, APageWithATransientMessageStays) {
+TEST_F(StoredBacklog, OneTransientMessageTakesOneBlockOfTheScratchFile) {
     fill("q", 0, 6000, 3000);
-    const std::size_t before = broker.store().pages();
     retire();
-    EXPECT_GT(broker.store().pages(), 0u);
-    EXPECT_LT(broker.store().pages(), before);
+    EXPECT_EQ(broker.store().pages(), 1u);
     EXPECT_EQ(drain("q"), numbers_below(6000));
 }
 

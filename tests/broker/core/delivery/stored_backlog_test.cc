@@ -12,12 +12,13 @@ namespace lvt::broker {
 namespace {
 
 /// The parameter is the size of the journal. With 0, no message ever leaves it.
-class StoredBacklog : public testing::TestWithParam<std::uint64_t> {
+class PagedBacklog : public testing::TestWithParam<std::uint64_t> {
 protected:
     static constexpr int kCount = 2000;
     static constexpr std::uint64_t kBodyBytes = 8000;
-    /// The whole backlog has four times this size.
-    static constexpr std::uint64_t kPeakBytesMax = kCount * kBodyBytes / 4;
+    /// Each of five priorities may keep a head and nearly a page, and one read is on its way. The
+    /// whole backlog has three times this size.
+    static constexpr std::uint64_t kPeakBytesMax = (5UL * (256 + 512) + 1024) * 1024;
 
     static SimOptions options() {
         SimOptions options;
@@ -27,7 +28,7 @@ protected:
         return options;
     }
 
-    StoredBacklog() {
+    PagedBacklog() {
         broker_.on_turn = [this](const TurnOutput& output) {
             peak_bytes_ = std::max(peak_bytes_, broker_.core().status().resident_bytes);
             for (const StoreRequest& request : output.store) {
@@ -125,7 +126,7 @@ protected:
     std::uint64_t read_messages_ = 0;
 };
 
-TEST_P(StoredBacklog, OnlyTransientMessagesGoToTheScratchFile) {
+TEST_P(PagedBacklog, OnlyTransientMessagesGoToTheScratchFile) {
     declare("q");
     fill("", 0, kCount, [](amqp::PropertiesBuilder& properties, int i) {
         if (i % 10 == 0) properties.set_delivery_mode(1);
@@ -136,7 +137,7 @@ TEST_P(StoredBacklog, OnlyTransientMessagesGoToTheScratchFile) {
     EXPECT_LT(peak_bytes_, kPeakBytesMax);
 }
 
-TEST_P(StoredBacklog, AFanoutNeedsNoPages) {
+TEST_P(PagedBacklog, AFanoutNeedsNoPages) {
     for (const ByteView name : {"a", "b", "c"}) {
         declare(name);
         bind(name, "amq.fanout");
@@ -146,7 +147,7 @@ TEST_P(StoredBacklog, AFanoutNeedsNoPages) {
     expect_flat();
 }
 
-TEST_P(StoredBacklog, ATransientBodyOfManyQueuesIsWrittenOnce) {
+TEST_P(PagedBacklog, ATransientBodyOfManyQueuesIsWrittenOnce) {
     const std::vector<Bytes> names{"a", "b", "c", "d", "e"};
     for (const Bytes& name : names) {
         declare(name);
@@ -167,7 +168,7 @@ TEST_P(StoredBacklog, ATransientBodyOfManyQueuesIsWrittenOnce) {
     EXPECT_EQ(broker_.store().pages(), 0U);
 }
 
-TEST_P(StoredBacklog, PrioritiesHoldBeforeAndAfterARestart) {
+TEST_P(PagedBacklog, PrioritiesHoldBeforeAndAfterARestart) {
     declare("q", amqp::Table().add_long("x-max-priority", 9));
     fill_priorities(0, kCount / 2);
     restart();
@@ -176,7 +177,7 @@ TEST_P(StoredBacklog, PrioritiesHoldBeforeAndAfterARestart) {
     expect_flat();
 }
 
-TEST_P(StoredBacklog, AStartReadsOnlyTheFrontOfEachPriority) {
+TEST_P(PagedBacklog, AStartReadsOnlyTheFrontOfEachPriority) {
     declare("q", amqp::Table().add_long("x-max-priority", 9));
     fill_priorities(0, kCount);
     restart();
@@ -185,7 +186,7 @@ TEST_P(StoredBacklog, AStartReadsOnlyTheFrontOfEachPriority) {
     EXPECT_LT(read_messages_, kCount / 4U);
 }
 
-TEST_P(StoredBacklog, PrioritiesHoldIfTheStoreDoesNotKnowThem) {
+TEST_P(PagedBacklog, PrioritiesHoldIfTheStoreDoesNotKnowThem) {
     declare("q", amqp::Table().add_long("x-max-priority", 200));
     // The store keeps all these priorities together.
     fill("", 0, kCount, [](amqp::PropertiesBuilder& properties, int i) {
@@ -197,7 +198,7 @@ TEST_P(StoredBacklog, PrioritiesHoldIfTheStoreDoesNotKnowThem) {
     expect_flat();
 }
 
-TEST_P(StoredBacklog, AMessageOfLowPriorityExpiresBehindABacklog) {
+TEST_P(PagedBacklog, AMessageOfLowPriorityExpiresBehindABacklog) {
     declare("q", amqp::Table().add_long("x-max-priority", 2));
     fill("", 0, kCount, [](amqp::PropertiesBuilder& properties, int i) {
         i == kCount - 1 ? properties.set_text(amqp::property::kExpiration, "60000")
@@ -208,7 +209,7 @@ TEST_P(StoredBacklog, AMessageOfLowPriorityExpiresBehindABacklog) {
     EXPECT_EQ(broker_.queue("q").messages_ready, kCount - 1U);
 }
 
-TEST_P(StoredBacklog, APurgeOfPrioritiesSparesWhatAClientHolds) {
+TEST_P(PagedBacklog, APurgeOfPrioritiesSparesWhatAClientHolds) {
     declare("q", amqp::Table().add_long("x-max-priority", 9));
     fill_priorities(0, kCount / 2);
     restart();
@@ -220,7 +221,7 @@ TEST_P(StoredBacklog, APurgeOfPrioritiesSparesWhatAClientHolds) {
     EXPECT_EQ(take("q", 2), std::vector{4});
 }
 
-TEST_P(StoredBacklog, AMissingMessageStopsAQueueWithPriorities) {
+TEST_P(PagedBacklog, AMissingMessageStopsAQueueWithPriorities) {
     declare("q", amqp::Table().add_long("x-max-priority", 9));
     fill_priorities(0, kCount);
     broker_.store().alter_reads = [](storage::ColdBatch& batch) {
@@ -228,11 +229,11 @@ TEST_P(StoredBacklog, AMissingMessageStopsAQueueWithPriorities) {
     };
     restart();
     client_->consume(1, "q", true);
-    EXPECT_LT(client_->take_bodies().size(), kCount / 2U);
+    EXPECT_EQ(client_->take_bodies().size(), kCount * 4U / 5) << "only the higher priorities";
     EXPECT_TRUE(broker_.core().topology().find_vhost("/")->find_queue("q")->here->is_damaged());
 }
 
-TEST_P(StoredBacklog, DelayedMessagesComeInTheOrderOfTheirTimes) {
+TEST_P(PagedBacklog, DelayedMessagesComeInTheOrderOfTheirTimes) {
     const auto second_of = [](int i) { return i * 7 % 10; };
     declare("q");
     declare_delayed_exchange();
@@ -253,7 +254,7 @@ TEST_P(StoredBacklog, DelayedMessagesComeInTheOrderOfTheirTimes) {
     EXPECT_EQ(scratch_bytes_, 0U);
 }
 
-INSTANTIATE_TEST_SUITE_P(Journal, StoredBacklog, testing::Values(0, 2 << 20));
+INSTANTIATE_TEST_SUITE_P(Journal, PagedBacklog, testing::Values(0, 2 << 20));
 
 }  // namespace
 }  // namespace lvt::broker
