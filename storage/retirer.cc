@@ -12,6 +12,7 @@ constexpr Milliseconds kWatchInterval{500};
 constexpr std::uint64_t kQuietBytes = std::uint64_t{64} << 10;
 /// It gives space back after this time, and one more millisecond for each queue in a snapshot.
 constexpr Milliseconds kQuietTime{1500};
+constexpr std::uint64_t kRoundDivisor = 32;
 /// Smaller tables are not worth a snapshot.
 constexpr std::uint64_t kUntidyTableBytes = std::uint64_t{8} << 20;
 
@@ -123,15 +124,20 @@ Lsn Retirer::choose_target(const Round& round, const StateSnapshot& snapshot) co
     std::uint64_t live_bytes = 0;
     for (const QueueState& queue : snapshot.queues)
         live_bytes += queue.live_bytes + queue.live_messages * Draft::kPlaceBytes;
+    // New commits take the free space meanwhile, and segments come back only at the end. So a round
+    // copies one segment, which the working area covers, or a small part of what is free.
+    const Result<std::uint64_t> free = store_.free_bytes();
+    const std::uint64_t round_bytes_max = free.has_value() ? *free / kRoundDivisor : UINT64_MAX;
     Lsn target = applied_;
     while (target < round.wanted) {
         const std::optional<Lsn> end = journal_.log().next_segment_end(target);
         const Lsn next = std::min(end.value_or(round.wanted), round.wanted);
         const bool is_first = target == applied_;
         const std::uint64_t bytes = std::min(ledger_.reserved_bytes(next), live_bytes);
-        if (!(is_first && round.needed > applied_) &&
-            !ledger_.can_write(bytes, is_first && next == end))
-            break;
+        const bool fits = is_first
+                              ? round.needed > applied_ || ledger_.can_write(bytes, next == end)
+                              : bytes <= round_bytes_max;
+        if (!fits) break;
         target = next;
     }
     return target;
