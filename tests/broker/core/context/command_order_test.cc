@@ -11,7 +11,8 @@ namespace {
 
 constexpr std::uint16_t kResultChannel = 1;
 constexpr std::uint16_t kJobChannel = 2;
-constexpr AlarmState kDiskAlarm{false, true};
+/// It leaves no room for the results of workers.
+constexpr AlarmState kFullAlarm{.memory = true};
 
 /// A worker has got all jobs on one channel, and publishes their results on another. The tag of job
 /// number n is n, and both the job and its result have the body "n".
@@ -53,7 +54,7 @@ struct OrderScene {
 
 TEST(CommandOrder, AnAckWaitsForABlockedPublishOfAnotherChannel) {
     OrderScene scene;
-    scene.set_alarm(kDiskAlarm);
+    scene.set_alarm(kFullAlarm);
     scene.worker.publish(kResultChannel, "", "results", "1");
     scene.worker.ack(kJobChannel, 1);
     EXPECT_EQ(scene.counts(), "100");
@@ -65,7 +66,7 @@ TEST(CommandOrder, AnAckDoesNotWaitForALaterPublishOrAnotherConnection) {
     OrderScene scene;
     SimClient& other = scene.broker.connect();
     other.open_channel(1);
-    scene.set_alarm(kDiskAlarm);
+    scene.set_alarm(kFullAlarm);
     other.publish(1, "", "results", "other");
     other.expect<amqp::ConnectionBlocked>();
     scene.worker.send(kJobChannel, amqp::QueueDeclare{.queue = "slow", .durable = true});
@@ -122,7 +123,7 @@ TEST(CommandOrder, ACommitBehindAFailedPublishAppliesNothing) {
 TEST(CommandOrder, AnAckThatWasUnreadWhenAnAlarmNackedItsResultBecomesARequeue) {
     OrderScene scene(2);
     scene.worker.call<amqp::ConfirmSelectOk>(kResultChannel, amqp::ConfirmSelect{});
-    scene.set_alarm(kDiskAlarm);
+    scene.set_alarm(kFullAlarm);
     scene.worker.publish(kResultChannel, "", "results", "1");
     scene.worker.expect<amqp::ConnectionBlocked>();
     scene.worker.ack(kJobChannel, 1);
@@ -162,7 +163,7 @@ bool work_blindly(OrderScene& scene, std::uint64_t jobs, std::mt19937_64& random
     const auto any_channel = [&random] { return static_cast<std::uint16_t>(1 + random() % 4); };
     for (std::uint64_t job = 1; job <= jobs; ++job) {
         const Bytes body = std::to_string(job);
-        if (one_in(4)) scene.set_alarm(one_in(2) ? kDiskAlarm : AlarmState{});
+        if (one_in(4)) scene.set_alarm(one_in(2) ? kFullAlarm : AlarmState{});
         if (one_in(2))
             worker.send(any_channel(), amqp::QueueDeclare{.queue = "slow" + body, .durable = true});
         if (has_errors && one_in(12))

@@ -259,7 +259,7 @@ TEST_P(Paging, LengthLimitsHoldForWhatIsInPages) {
     EXPECT_EQ(numbers(c.take_bodies()), range(2000, 5000));
 }
 
-TEST_P(Paging, AConsumerOfLargeMessagesGetsItsBatchAfterAWait) {
+TEST_P(Paging, AConsumerOfLargeMessagesGetsMoreOnlyAfterAnAck) {
     SimOptions small = options();
     small.core.unacked_bytes_max = 1024 * 1024;
     small.core.slow_start_window = 0;
@@ -271,8 +271,9 @@ TEST_P(Paging, AConsumerOfLargeMessagesGetsItsBatchAfterAWait) {
     c.consume(1, "q");
     limited.advance(Milliseconds{4'000});
     EXPECT_EQ(c.take_bodies().size(), 4U);
+    c.ack(1, 2, true);
     limited.advance(Milliseconds{2'000});
-    EXPECT_EQ(c.take_bodies().size(), 12U);
+    EXPECT_EQ(c.take_bodies().size(), 2U);
 }
 
 TEST_P(Paging, ConsumersThatNeverAckGetNoMoreThanTheLimitAndOthersGoOn) {

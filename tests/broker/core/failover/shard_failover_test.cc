@@ -302,7 +302,7 @@ TEST_P(FailoverTest, ALengthLimitSparesWhatAnyConsumerOfAChannelHolds) {
 
 TEST_P(FailoverTest, AConsumerWhosePublishIsBlockedKeepsItsMessages) {
     const auto set_alarm = [&](bool is_on) {
-        nodes.node(1).core().on_alarm({.disk = is_on}, nodes.node(1).clock().now());
+        nodes.node(1).core().on_alarm({.memory = is_on}, nodes.node(1).clock().now());
         nodes.node(1).end_turn();
         pass(100);
     };
