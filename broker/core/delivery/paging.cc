@@ -329,6 +329,8 @@ void Paging::settle_missing(Queue& queue, const LoadedBatch& batch) {
 }
 
 void Paging::page_out() {
+    // The first read would otherwise have to index a whole journal.
+    core_.output.store.emplace_back(FollowJournalRequest{});
     const std::uint64_t limit = core_.options.resident_bytes_max;
     const std::uint64_t enough = limit - limit / 8;
     const std::uint64_t head_bytes =
