@@ -253,7 +253,6 @@ TEST(Consumers, ALargeMessageFollowsAsSoonAsThePreviousOneIsSettled) {
         for (int i = 0; i < 2; ++i) components.publish(queue, Bytes(300'000, 'x'));
         EXPECT_EQ(components.turn().size(), 1u);
         components.settlement.settle(components.channel, settle(worker, outcome, 0, 1));
-        components.consumers.large().resume_queues();
         EXPECT_EQ(components.turn().size(), 1u);
     }
 }
