@@ -81,7 +81,8 @@ class TestAwsInstances(AwsCase):
         self.assertEqual(len(self.node(self.TAG).names()), 3)
 
     def test_a_file_of_authorities_replaces_those_of_the_system(self):
-        named, system = Authority(self.directory, "named"), Authority(self.directory, "system")
+        (self.directory / "named").mkdir()
+        named, system = Authority(self.directory / "named", "named"), Authority(self.directory)
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(*system.issue("api"))
         environment = {
@@ -208,9 +209,10 @@ class TestAwsKeys(AwsCase):
         node = self.node(self.TAG, keys=False)
         self.assert_found(node)
         self.assertEqual([line for line in self.aws.lines() if "latest" in line], [
-            "PUT /latest/api/token", "GET /latest/meta-data/placement/region",
+            "PUT /latest/api/token",
             "GET /latest/meta-data/iam/security-credentials/",
-            "GET /latest/meta-data/iam/security-credentials/node-role"])
+            "GET /latest/meta-data/iam/security-credentials/node-role",
+            "GET /latest/meta-data/placement/region"])
         self.assertFalse(node.has_logged("imds-0"))
 
     def test_the_instance_by_metadata_of_version_1(self):
