@@ -14,7 +14,7 @@ namespace {
 constexpr Milliseconds kCatchUpAttemptTime{2000};
 constexpr int kCatchUpAttempts = 15;
 
-/// Parses a member's reply to "shard_status" (see quorum_control.cc).
+/// Parses a member's reply to shard_question().
 std::optional<ReplicaReport> parse_replica_report(const MemberSaid& reply) {
     if (!reply.told || reply.told->code != 200) return std::nullopt;
     boost::system::error_code error;

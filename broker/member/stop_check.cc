@@ -18,7 +18,7 @@ namespace {
 constexpr int kStopProbeAttempts = 10;
 constexpr Milliseconds kStopProbeInterval{100};
 
-/// Reads a member's reply to "shard_status". Returns the index up to which its replica is complete.
+/// Reads a member's reply to shard_question(). Returns the index up to which its replica is complete.
 std::optional<std::uint64_t> replica_progress(const MemberSaid::Told& reply) {
     boost::system::error_code error;
     const boost::json::value parsed = boost::json::parse(reply.text, error);

@@ -59,7 +59,7 @@ json::object status_row(const std::string& node, const ShardStatus& status) {
     return out;
 }
 
-/// Converts a member's reply to "shard_status" into a row, with this node's name for the member.
+/// Converts a member's reply to shard_question() into a row, with this node's name for the member.
 json::object member_status_row(const MemberSaid& reply) {
     if (!reply.told)
         return status_row(reply.node, json::array{"nodedown", json::value(reply.node)});
