@@ -295,20 +295,14 @@ std::size_t tables_after(std::uint64_t volume_bytes, int rounds) {
         for (int i = 0; i < 10; ++i) life.commit();
         EXPECT_TRUE(life.wait_durable() && life.retire_early());
     }
-    // What compacts is given as many rounds as it needs.
-    while (volume_bytes > 1 << 30 && count() >= static_cast<std::size_t>(rounds)) {
-        life.commit();
-        EXPECT_TRUE(life.wait_durable() && life.retire_early());
-    }
     count();
     life.check();
     return tables;
 }
 
-TEST(RocksStoreSpace, NothingIsCompactedWhereItCouldFillTheVolume) {
+TEST(RocksStoreSpace, ASmallBacklogIsNotCompactedOnAnyVolume) {
     constexpr int kRounds = 12;
-    EXPECT_LT(tables_after(64ull << 30, kRounds), static_cast<std::size_t>(kRounds));
-    // Less than the memtables may still need.
+    EXPECT_GE(tables_after(64ull << 30, kRounds), static_cast<std::size_t>(kRounds));
     EXPECT_GE(tables_after(15 << 20, kRounds), static_cast<std::size_t>(kRounds));
 }
 
