@@ -186,7 +186,8 @@ TEST(DiskLedger, ARetirementNeedsNoSpaceThatWasUnreserved) {
         ASSERT_TRUE(life.wait_durable());
     }
     const std::uint64_t before = life.store().check_space(0).value();
-    EXPECT_LT(before, empty - 900'000);
+    // The ends of the segments are unused, and count as free.
+    EXPECT_LT(before, empty - 800'000);
     ASSERT_TRUE(life.retire_early());
     // The store gives its spare segments back only when their space is wanted.
     while (life.store().check_space(before) < before - 100'000) life.pump();

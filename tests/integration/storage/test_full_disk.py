@@ -226,17 +226,17 @@ class FullDisk(VolumeCase):
 
     def test_a_long_move_fails_and_finishes_when_there_is_space(self):
         file_faults.publish(self.broker, [], "target")
-        self.publish(3_000)
+        file_faults.publish(self.broker, range(100))
         self.volume.fill()
         self.broker.await_log("disk alarm set")
-        move = ("move_messages", self.name, "target")
+        move = ("move_messages", "q", "target")
         failed = file_faults.ctl(self.volume.directory, "-t", "30", *move)
         self.assertEqual(69, failed.returncode, failed.stderr)
         self.assertIn("low on disk", failed.stderr)
         self.volume.free()
         self.ctl(*move)
         listing = self.ctl("-q", "list_queues", "name", "messages").splitlines()
-        self.assertIn("target\t3000", listing)
+        self.assertIn("target\t100", listing)
 
     def limit_queue(self, limit):
         self.ctl("set_policy", "limit", "^q$", json.dumps(

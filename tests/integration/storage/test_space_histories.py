@@ -142,7 +142,7 @@ class History:
         step()
         for broker in self.brokers():
             assert "nothing is confirmed until" not in broker.log_text(), self.explain()
-            assert memory_kib(broker) < MEMORY_KIB, self.explain()
+            assert memory_kib(broker) < MEMORY_KIB, f"too much memory: {self.explain()}"
 
     def take_all(self):
         for queue in QUEUES:

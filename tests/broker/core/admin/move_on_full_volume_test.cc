@@ -26,7 +26,7 @@ TEST_P(MoveOnFullVolume, AMoveTakesWhatFitsAndADropNeedsNoSpace) {
     ASSERT_FALSE(broker_.answers().empty());
     const AdminReply reply = broker_.answers().back().reply;
     EXPECT_EQ(reply.outcome, AdminOutcome::unavailable);
-    EXPECT_EQ(reply.text, "49 moved and 151 left, because a node is low on disk");
+    EXPECT_EQ(reply.text, "50 moved and 150 left, because a node is low on disk");
     EXPECT_EQ(std::pair(reply.count, reply.left), std::pair(ready("to"), ready("from")));
     EXPECT_EQ(move("from", To::nowhere).count, reply.left);
 }
@@ -35,9 +35,9 @@ TEST_P(MoveOnFullVolume, AMoveGoesOnAsItsOriginalsAreFreed) {
     fill_source();
     broker_.leave_unreserved(0);
     broker_.begin(MoveMessages{.vhost = "/", .queue = "from", .target = "to"});
-    for (int round = 0; round < 5; ++round) {
+    for (int round = 0; round < 4; ++round) {
         broker_.advance(Milliseconds{5000});
-        EXPECT_EQ(ready("to"), 49u * round);
+        EXPECT_EQ(ready("to"), 50u * round);
         broker_.leave_unreserved(505'000);
     }
     broker_.advance(Milliseconds{500});

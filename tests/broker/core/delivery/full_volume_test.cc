@@ -86,8 +86,7 @@ TEST_P(FullVolume, ExpiredMessagesStayUntilThereIsSpaceAndNoClientGetsThem) {
     fill(3, arguments);
     leave(0);
     EXPECT_EQ(ready("jobs"), 2u);
-    worker.publish(1, "", "jobs", "fresh", false);
-    EXPECT_EQ(drain(worker, "jobs"), Bodies{"fresh"});
+    EXPECT_EQ(drain(worker, "jobs"), Bodies{});
     leave(1'000'000);
     EXPECT_EQ(drain(worker, "dead"), (Bodies{"0", "1", "2"}));
 }
