@@ -42,10 +42,12 @@ bool DiskCredit::fits(
     if (!target.persistent || !(copy.persistent() || stores_all(target))) return true;
     const std::uint64_t bytes = copy.charge() + others_bytes;
     if (!target.shard) return target.here ? fits_here(bytes) : fits_at(target.home, bytes);
-    // A replica has the message in its shard's log too, until the journal is retired.
-    return (!target.record() || fits_here(2 * bytes)) &&
+    // A replica has the message in its shard's log too, until the journal is retired. Its last
+    // measurement may lack the messages that are on their way.
+    const std::uint64_t needed = 2 * (bytes + commits_.unsynced_bytes());
+    return (!target.record() || fits_here(needed)) &&
            std::ranges::all_of(target.shard->members, [&](const ShardPlace::Member& member) {
-               return fits_at(member.id, 2 * bytes);
+               return fits_at(member.id, needed);
            });
 }
 
