@@ -72,8 +72,9 @@ leveret_library(leveret_core CORE_HEADERS
         methods/transactions.cc
         peer/peer_item.cc
         peer/remote_unacked.cc
-        delivery/pages.cc
-        delivery/scratch_blocks.cc
+        pages/page_index.cc
+        pages/pages.cc
+        pages/scratch_blocks.cc
         queue/cold_levels.cc
         queue/cold_messages.cc
         record/deduplication_record.cc
@@ -84,7 +85,6 @@ leveret_library(leveret_core CORE_HEADERS
         queue/key_table.cc
         queue/message_tail.cc
         queue/page_codec.cc
-        queue/page_index.cc
         queue/paged_ring.cc
         queue/pending_dead_letters.cc
         queue/queue.cc

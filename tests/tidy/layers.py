@@ -17,7 +17,7 @@ from house_rules import files_below, without_comments_and_strings
 
 # The lowest layer comes first. "." stands for the files of the folder itself.
 LAYERS = {
-    "broker/core": "message api record queue matching topology commit peer context delivery "
+    "broker/core": "message api record queue matching topology commit peer context pages delivery "
                    "stream replication remote definitions methods failover admin .",
     "broker/app": "routes services . test_broker library process",
     "broker/config": "host . syntax keys load",

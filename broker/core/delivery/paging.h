@@ -3,7 +3,7 @@
 #pragma once
 
 #include "broker/core/context/core_context.h"
-#include "broker/core/delivery/pages.h"
+#include "broker/core/pages/pages.h"
 #include "broker/core/queue/page_codec.h"
 
 #include <memory>

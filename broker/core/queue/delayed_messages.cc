@@ -2,7 +2,7 @@
 
 #include "broker/core/message/delay.h"
 #include "broker/core/message/repacker.h"
-#include "broker/core/queue/page_index.h"
+#include "broker/core/queue/paged_ring.h"
 
 #include <algorithm>
 

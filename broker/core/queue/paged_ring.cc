@@ -1,7 +1,5 @@
 #include "broker/core/queue/paged_ring.h"
 
-#include "broker/core/queue/page_index.h"
-
 #include <iterator>
 
 namespace lvt::broker {

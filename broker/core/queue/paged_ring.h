@@ -30,6 +30,12 @@ struct QueuePage {
     std::vector<storage::SeqRun> delivered;
 };
 
+/// Returns true if the message must stay in memory until its commit is durable. The persistent
+/// messages below `stored_end` are durable.
+inline bool awaits_commit(const QueuedMessage& entry, storage::Seq stored_end) {
+    return entry.seq >= stored_end && entry.message->persistent();
+}
+
 /// Says which messages may become a page. Sizes are by Message::charge().
 struct PageCut {
     storage::PageId id;

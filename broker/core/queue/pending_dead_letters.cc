@@ -1,7 +1,7 @@
 #include "broker/core/queue/pending_dead_letters.h"
 
 #include "broker/core/message/repacker.h"
-#include "broker/core/queue/page_index.h"
+#include "broker/core/queue/paged_ring.h"
 
 #include <algorithm>
 

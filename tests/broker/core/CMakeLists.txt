@@ -124,10 +124,10 @@ leveret_test(core_unit_test
         context/sessions_test.cc
         definitions/import_check_test.cc
         delivery/queue_components_test.cc
+        pages/page_index_test.cc
         peer/peer_item_test.cc
         queue/delayed_messages_test.cc
         queue/duplicate_filter_test.cc
-        queue/page_index_test.cc
         queue/queue_order_test.cc
         queue/queue_record_test.cc
         queue/seq_set_test.cc

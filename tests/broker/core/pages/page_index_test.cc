@@ -1,4 +1,4 @@
-#include "broker/core/queue/page_index.h"
+#include "broker/core/pages/page_index.h"
 
 #include "protocol/base/random.h"
 #include "tests/storage/seeds.h"

@@ -1,4 +1,4 @@
-#include "broker/core/delivery/scratch_blocks.h"
+#include "broker/core/pages/scratch_blocks.h"
 
 #include "broker/core/queue/page_codec.h"
 

@@ -14,12 +14,6 @@
 
 namespace lvt::broker {
 
-/// Returns true if the message must stay in memory until its commit is durable. The persistent
-/// messages below `stored_end` are durable.
-inline bool awaits_commit(const QueuedMessage& entry, storage::Seq stored_end) {
-    return entry.seq >= stored_end && entry.message->persistent();
-}
-
 class PageIndex {
 public:
     /// An entry with this seq only takes up a position, and its counts are not kept.

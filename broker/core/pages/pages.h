@@ -3,9 +3,9 @@
 #pragma once
 
 #include "broker/core/context/core_context.h"
-#include "broker/core/delivery/scratch_blocks.h"
+#include "broker/core/pages/page_index.h"
+#include "broker/core/pages/scratch_blocks.h"
 #include "broker/core/queue/page_codec.h"
-#include "broker/core/queue/page_index.h"
 
 #include <optional>
 #include <unordered_map>

@@ -1,4 +1,4 @@
-#include "broker/core/delivery/pages.h"
+#include "broker/core/pages/pages.h"
 
 #include "broker/core/message/message_record.h"
 
