@@ -181,8 +181,9 @@ private:
 
     void write(std::uint16_t number, const amqp::Method& method) {
         if (const char* const field = amqp::long_field(method)) {
-            return break_later(fmt::format(
-                "the {} of {} has more than 255 bytes", field, amqp::method_name(method)));
+            return break_later(
+                fmt::format(
+                    "the {} of {} has more than 255 bytes", field, amqp::method_name(method)));
         }
         amqp::encode_method_frame(output(), number, method);
     }
@@ -194,7 +195,7 @@ private:
     }
 
     template <class Event, class... Arguments>
-    void notify(const Channel& channel, Event ChannelEvents::*event, Arguments&&... arguments) {
+    void notify(const Channel& channel, Event ChannelEvents::* event, Arguments&&... arguments) {
         const std::shared_ptr<ChannelEvents> events = channel.events;
         if (phase_ == Phase::open && events && (*events).*event)
             ((*events).*event)(std::forward<Arguments>(arguments)...);

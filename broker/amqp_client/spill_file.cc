@@ -33,7 +33,7 @@ OwnedFd open_unnamed(const std::string& directory) {
 
 /// Spilled bytes must not raise the disk alarm, which would block the links that free them.
 bool has_disk_room(const OwnedFd& file, std::uint64_t bytes, std::uint64_t alarm_bytes) {
-    struct statvfs volume {};
+    struct statvfs volume{};
     // A file system that reports no size has no limit, or fails the write.
     if (::fstatvfs(file.get(), &volume) != 0 || volume.f_blocks == 0) return true;
     const std::uint64_t spared = std::min<std::uint64_t>(
@@ -54,7 +54,7 @@ bool complete_io(Call call, const OwnedFd& file, Byte* data, std::size_t size, s
 }
 
 bool has_less_free(const std::string& directory, std::uint64_t bytes) {
-    struct statvfs volume {};
+    struct statvfs volume{};
     return ::statvfs(directory.c_str(), &volume) == 0 && volume.f_blocks > 0 &&
            volume.f_bavail * volume.f_frsize < bytes;
 }
@@ -66,7 +66,7 @@ bool SpillPlace::is_short() const { return has_less_free(directory, alarm_bytes)
 void SpillPlace::measure() {
     used_bytes = 0;
     for (const auto& one : files) {
-        struct stat status {};
+        struct stat status{};
         if (const auto file = one.lock(); file && ::fstat(file->get(), &status) == 0)
             used_bytes += static_cast<std::uint64_t>(status.st_size);
     }

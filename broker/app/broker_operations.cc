@@ -123,14 +123,15 @@ Result<void> Broker::set_policy(const Policy& policy) {
     if (!definition) return definition.error();
     Application& application = *running_->application;
     lvt::broker::ChangeDefinitions change;
-    change.commands.emplace_back(lvt::broker::PutPolicy{
-        application.config().default_user.vhost,
-        policy.name,
-        false,
-        policy.pattern,
-        policy.apply_to,
-        policy.priority,
-        std::move(*definition)});
+    change.commands.emplace_back(
+        lvt::broker::PutPolicy{
+            application.config().default_user.vhost,
+            policy.name,
+            false,
+            policy.pattern,
+            policy.apply_to,
+            policy.priority,
+            std::move(*definition)});
     const Result<AdminReply> reply = administer(application, std::move(change));
     return reply ? Result<void>() : reply.error();
 }

@@ -83,10 +83,11 @@ Result<leveret::Client> start_client(std::unique_ptr<Host> host, leveret::Client
 
 ClientState::ClientState(std::unique_ptr<Host> host, leveret::ClientOptions options)
     : executor_(std::exchange(options.executor, nullptr)),
-      listeners_(std::make_shared<Listeners>(Listeners{
-          std::exchange(options.on_error, nullptr),
-          std::exchange(options.on_connected, nullptr),
-          std::exchange(options.on_disconnected, nullptr)})),
+      listeners_(
+          std::make_shared<Listeners>(Listeners{
+              std::exchange(options.on_error, nullptr),
+              std::exchange(options.on_connected, nullptr),
+              std::exchange(options.on_disconnected, nullptr)})),
       options_(std::move(options)),
       fork_count_(count_forks()),
       host_(std::move(host)),
@@ -265,11 +266,12 @@ std::uint64_t ClientState::publish(
     }
     ++unconfirmed_;
     unconfirmed_bytes_ += size;
-    enqueue(Publication{
-        .message = std::move(*encoded),
-        .deadline = deadline,
-        .done = std::move(done),
-        .ticket = ++last_ticket_});
+    enqueue(
+        Publication{
+            .message = std::move(*encoded),
+            .deadline = deadline,
+            .done = std::move(done),
+            .ticket = ++last_ticket_});
     return last_ticket_;
 }
 

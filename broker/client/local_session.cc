@@ -68,10 +68,11 @@ bool LocalSession::can_publish() {
 
 Result<void> LocalSession::check(const Outgoing& message) const {
     if (message.body.size() > options_.max_message_size) {
-        return invalid(fmt::format(
-            "message size {} is larger than configured max size {}",
-            message.body.size(),
-            options_.max_message_size));
+        return invalid(
+            fmt::format(
+                "message size {} is larger than configured max size {}",
+                message.body.size(),
+                options_.max_message_size));
     }
     // Consumers on the network get the properties in one frame.
     if (options_.frame_max != 0 && message.properties.size() + 20 > options_.frame_max)

@@ -33,12 +33,13 @@ void Requester::subscribe() {
     const amqp::QueueDeclare declare{.queue = queue_, .exclusive = true};
     start_call(engine_, declare, [self = share(this)](const Result<amqp::Method>& declared) {
         if (!declared) return self->on_subscribed(declared.error());
-        self->engine_.add(std::make_shared<Subscription>(
-            self->engine_,
-            amqp::BasicConsume{.queue = self->queue_, .consumer_tag = generated_name("ctag")},
-            leveret::ConsumeOptions{},
-            self,
-            [self](const Result<void>& started) { self->on_subscribed(started); }));
+        self->engine_.add(
+            std::make_shared<Subscription>(
+                self->engine_,
+                amqp::BasicConsume{.queue = self->queue_, .consumer_tag = generated_name("ctag")},
+                leveret::ConsumeOptions{},
+                self,
+                [self](const Result<void>& started) { self->on_subscribed(started); }));
     });
 }
 

@@ -28,7 +28,7 @@ constexpr std::size_t kArgumentBytesMax = 127 * 1024;
 struct TextProperty {
     std::uint16_t flag;
     const char* name;
-    std::string leveret::Properties::*field;
+    std::string leveret::Properties::* field;
     std::optional<ByteView> (amqp::Properties::*read)() const;
 };
 

@@ -36,7 +36,7 @@ int run_export(VerbContext& context) {
 bool write_private_file(const std::string& path, std::string_view text) {
     constexpr mode_t kMode = S_IRUSR | S_IWUSR;
     const OwnedFd file(::open(path.c_str(), O_WRONLY | O_CREAT | O_CLOEXEC, kMode));
-    struct stat status {};
+    struct stat status{};
     if (::fstat(file.get(), &status) != 0) return false;
     if (S_ISREG(status.st_mode) &&
         (::fchmod(file.get(), kMode) != 0 || ::ftruncate(file.get(), 0) != 0))

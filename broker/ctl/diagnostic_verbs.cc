@@ -30,12 +30,13 @@ json::array console_lines(const json::value& log) {
     json::array lines;
     for (const json::value& line : array_field(log, "lines")) {
         const std::uint64_t time_ms = count_field(line, "time");
-        lines.emplace_back(fmt::format(
-            "{:%Y-%m-%d %H:%M:%S}.{:03}000+00:00 [{}] {}",
-            fmt::gmtime(static_cast<std::time_t>(time_ms / 1000)),
-            time_ms % 1000,
-            string_field(line, "level"),
-            string_field(line, "text")));
+        lines.emplace_back(
+            fmt::format(
+                "{:%Y-%m-%d %H:%M:%S}.{:03}000+00:00 [{}] {}",
+                fmt::gmtime(static_cast<std::time_t>(time_ms / 1000)),
+                time_ms % 1000,
+                string_field(line, "level"),
+                string_field(line, "text")));
     }
     return lines;
 }
@@ -100,8 +101,11 @@ int print_message_sizes(VerbContext& context, json::array& sizes) {
     for (const json::value& row : sizes) {
         const double share = 100 * row.at("count").to_number<double>() / std::max(1.0, total);
         const std::string percentage = fmt::format("{:.2f}", share);
-        rows.push_back(json::object{
-            {titles[0], row.at("size")}, {titles[1], row.at("count")}, {titles[2], percentage}});
+        rows.push_back(
+            json::object{
+                {titles[0], row.at("size")},
+                {titles[1], row.at("count")},
+                {titles[2], percentage}});
     }
     print_boxed_rows(context.out, rows, titles, context.options);
     return 0;

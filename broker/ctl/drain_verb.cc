@@ -37,7 +37,7 @@ class CaughtSignals {
 public:
     CaughtSignals() {
         caught_signal = 0;
-        struct sigaction action {};
+        struct sigaction action{};
         action.sa_handler = [](int number) { caught_signal = number; };
         ::sigaction(SIGINT, &action, &interrupt_);
         ::sigaction(SIGTERM, &action, &terminate_);
@@ -50,8 +50,8 @@ public:
     }
 
 private:
-    struct sigaction interrupt_ {};
-    struct sigaction terminate_ {};
+    struct sigaction interrupt_{};
+    struct sigaction terminate_{};
 };
 
 /// Shows progress: one updated line in a terminal, and periodic lines elsewhere.
@@ -212,8 +212,9 @@ private:
         Result<MoveOutcome> outcome = move.run();
         const MoveCounts& counts = move.counts();
         if (outcome.has_error() || outcome->end != MoveEnd::missing)
-            rows_.push_back(json::object{
-                {"name", queue}, {"moved", counts.moved}, {"moved_again", counts.marked}});
+            rows_.push_back(
+                json::object{
+                    {"name", queue}, {"moved", counts.moved}, {"moved_again", counts.marked}});
         if (outcome.has_error()) return outcome;
         if (outcome->end == MoveEnd::missing) note(queue, "the old broker has no such queue");
         if (outcome->end == MoveEnd::passed_over || outcome->end == MoveEnd::refused) {
@@ -308,12 +309,13 @@ int run_drain(VerbContext& context) {
     const AmqpUrl from = *parse_amqp_url(options.given.at("from"));
     const Bytes vhost = options.vhost_given ? options.vhost : from.virtual_host;
     const Regex pattern = *Regex::parse(options.value_or("queue", ""));
-    context.banner(fmt::format(
-        "Moving messages from {}:{} into vhost '{}' of node {} ...",
-        from.host,
-        from.port,
-        vhost,
-        context.node));
+    context.banner(
+        fmt::format(
+            "Moving messages from {}:{} into vhost '{}' of node {} ...",
+            from.host,
+            from.port,
+            vhost,
+            context.node));
     const auto queues = queues_here(context, vhost, pattern);
     if (queues.has_error()) return complain(context, queues.error());
     if (queues->empty()) {

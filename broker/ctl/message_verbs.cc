@@ -42,11 +42,12 @@ std::string describe_deaths(const json::value& headers) {
     std::vector<std::string> deaths;
     for (const json::value& death : array_field(headers, "x-death")) {
         const std::uint64_t count = count_field(death, "count", 1);
-        deaths.push_back(fmt::format(
-            "{} in queue '{}'{}",
-            string_field(death, "reason"),
-            string_field(death, "queue"),
-            count == 1 ? "" : fmt::format(" ({} times)", count)));
+        deaths.push_back(
+            fmt::format(
+                "{} in queue '{}'{}",
+                string_field(death, "reason"),
+                string_field(death, "queue"),
+                count == 1 ? "" : fmt::format(" ({} times)", count)));
     }
     return fmt::to_string(fmt::join(deaths, ", "));
 }
@@ -172,9 +173,7 @@ constexpr CtlVerb kMessageVerbs[] = {
       .table = "moved left",
       .print = print_moved,
       .run =
-          [](VerbContext& context) {
-              return move_counted(context, 1, {{"where_it_died", true}});
-          },
+          [](VerbContext& context) { return move_counted(context, 1, {{"where_it_died", true}}); },
       .check = check_count_operand<1>,
       .explain = explain_messages}},
     {{"peek_delayed_messages", "[--vhost <vhost>] <exchange> [<count> [<text>]]", 1, 3},

@@ -160,11 +160,12 @@ private:
         std::string_view name, bool is_named, bool is_on, bool runs, json::array& rows) {
         if (options_.formatter == Formatter::json) {
             const char* const implied = is_on ? "implicit" : "not_enabled";
-            rows.push_back(json::object{
-                {"name", name},
-                {"version", LEVERET_VERSION},
-                {"enabled", is_named ? "enabled" : implied},
-                {"running", runs}});
+            rows.push_back(
+                json::object{
+                    {"name", name},
+                    {"version", LEVERET_VERSION},
+                    {"enabled", is_named ? "enabled" : implied},
+                    {"running", runs}});
         } else if (options_.has("minimal")) {
             out_ << name << '\n';
         } else {

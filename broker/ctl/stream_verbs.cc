@@ -30,10 +30,11 @@ int print_tracking(VerbContext& context, json::array& stored) {
     // Only publishers of the stream protocol have a writer's entry.
     if (!context.options.has("writer"))
         for (const json::value& one : stored)
-            rows.push_back(json::object{
-                {"type", "offset"},
-                {"name", one.at("name")},
-                {"tracking_value", one.at("offset")}});
+            rows.push_back(
+                json::object{
+                    {"type", "offset"},
+                    {"name", one.at("name")},
+                    {"tracking_value", one.at("offset")}});
     return context.print_table(rows, "type name tracking_value");
 }
 

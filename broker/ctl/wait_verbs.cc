@@ -70,23 +70,27 @@ public:
             if (const int code = await_file(file, pid); code != 0) return code;
             print_progress(fmt::format("pid is {}", *pid));
         }
-        print_progress(fmt::format(
-            "Waiting for erlang distribution on node '{}' while OS process '{}' is running",
-            options_.node,
-            *pid));
+        print_progress(
+            fmt::format(
+                "Waiting for erlang distribution on node '{}' while OS process '{}' is running",
+                options_.node,
+                *pid));
         std::optional<ControlClient> client;
         while (!(client = connect())) {
             if (!is_alive(*pid)) return fail("process_not_running", kExitUnavailable);
             if (!deadline_->wait()) return timed_out();
         }
         if (const int code = check_target(*client); code != 0) return code;
-        print_progress(fmt::format(
-            "Waiting for applications 'rabbit_and_plugins' to start on node '{}'", options_.node));
+        print_progress(
+            fmt::format(
+                "Waiting for applications 'rabbit_and_plugins' to start on node '{}'",
+                options_.node));
         if (const auto failure = await_startup(*client, deadline_->left()))
             return failure->exit_code == kExitTimeout ? timed_out()
                                                       : fail(failure->message, failure->exit_code);
-        print_progress(fmt::format(
-            "Applications 'rabbit_and_plugins' are running on node '{}'", options_.node));
+        print_progress(
+            fmt::format(
+                "Applications 'rabbit_and_plugins' are running on node '{}'", options_.node));
         return 0;
     }
 
@@ -165,11 +169,12 @@ std::optional<ArgumentFault> check_wait(const CtlOptions& options) {
 int run_await_online_nodes(VerbContext& context) {
     const std::size_t wanted = std::strtoull(context.options.args.front().c_str(), nullptr, 10);
     const Milliseconds limit = context.timeout(kAwaitNodesDefault).value_or(kAwaitNodesDefault);
-    context.banner(fmt::format(
-        "Will wait for at least {} nodes to join the cluster of {}. Timeout: {} seconds.",
-        wanted,
-        context.node,
-        limit.count() / 1000));
+    context.banner(
+        fmt::format(
+            "Will wait for at least {} nodes to join the cluster of {}. Timeout: {} seconds.",
+            wanted,
+            context.node,
+            limit.count() / 1000));
     const PollDeadline deadline{limit};
     for (;;) {
         const auto answer = context.client.ask("GET /ctl/cluster", {}, kDefaultTimeout);
@@ -190,11 +195,12 @@ int run_await_online_nodes(VerbContext& context) {
 template <bool MirrorsAlone>
 int run_await_quorum(VerbContext& context) {
     const Milliseconds limit = context.timeout(kAwaitQuorumDefault).value_or(kAwaitQuorumDefault);
-    context.banner(fmt::format(
-        "Will wait for {} for {} seconds...",
-        MirrorsAlone ? "a synchronised mirror be online for all classic mirrored queues"
-                     : "a quorum + 1 of nodes to be online for all quorum queues",
-        limit.count() / 1000));
+    context.banner(
+        fmt::format(
+            "Will wait for {} for {} seconds...",
+            MirrorsAlone ? "a synchronised mirror be online for all classic mirrored queues"
+                         : "a quorum + 1 of nodes to be online for all quorum queues",
+            limit.count() / 1000));
     // The option -t limits the wait, and not a single request.
     CtlOptions options = context.options;
     options.timeout.reset();

@@ -152,8 +152,9 @@ void LoginChain::install(Authenticator& authenticator, const Topology& topology)
     const auto entries_of = [&](const std::vector<ChainEntry>& chain) {
         LoginBackends entries;
         for (const ChainEntry& one : chain)
-            entries.push_back(std::make_shared<Entry>(
-                one, backends_.at(one.authn), backends_.at(one.authz), topology));
+            entries.push_back(
+                std::make_shared<Entry>(
+                    one, backends_.at(one.authn), backends_.at(one.authz), topology));
         return entries;
     };
     if (!config_.chain.empty()) authenticator.backends() = entries_of(config_.chain);

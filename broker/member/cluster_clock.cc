@@ -38,7 +38,7 @@ void ClusterClock::take_readings(Milliseconds now, const std::vector<PeerFacts>&
     readings_ = std::move(readings);
 }
 
-Milliseconds ClusterClock::median(const Reading& own, Milliseconds Reading::*clock) const {
+Milliseconds ClusterClock::median(const Reading& own, Milliseconds Reading::* clock) const {
     std::vector<Reading> all{own};
     for (const auto& [id, reading] : readings_) all.push_back(reading);
     std::ranges::sort(all, {}, clock);

@@ -48,7 +48,7 @@ private:
     };
 
     void take_readings(Milliseconds now, const std::vector<PeerFacts>& peers);
-    Milliseconds median(const Reading& own, Milliseconds Reading::*clock) const;
+    Milliseconds median(const Reading& own, Milliseconds Reading::* clock) const;
 
     std::map<cluster::NodeId, Reading> readings_;
     bool in_use_ = true;

@@ -44,10 +44,12 @@ void add_predecessors(const ClusterStatus& cluster, std::vector<std::string>& pr
     for (const ClusterStatus::Node& node : cluster.nodes) {
         if (node.running || node.id == self->id) continue;
         if (node.name != self->name && node.address != self->address) continue;
-        problems.push_back(fmt::format(
-            "this node has replaced member {0} without its data, and gets that member's replicas "
-            "only after 'leveret ctl forget_cluster_node {0}'",
-            node.id));
+        problems.push_back(
+            fmt::format(
+                "this node has replaced member {0} without its data, and gets that member's "
+                "replicas "
+                "only after 'leveret ctl forget_cluster_node {0}'",
+                node.id));
     }
 }
 

@@ -130,10 +130,11 @@ void MemberReplacement::rescue_delayed(const Path& directory, JobDone done) {
         directory,
         durable_delaying_exchanges(core_.topology()),
         [this](const DelayingExchange& exchange, storage::ColdBatch messages) {
-            return store(RestoreDelayed{
-                exchange.vhost,
-                exchange.name,
-                std::make_shared<const storage::ColdBatch>(std::move(messages))});
+            return store(
+                RestoreDelayed{
+                    exchange.vhost,
+                    exchange.name,
+                    std::make_shared<const storage::ColdBatch>(std::move(messages))});
         }};
     run_job(
         directory,

@@ -76,13 +76,16 @@ void RepairProcess::add_problems(std::vector<std::string>& problems) const {
     for (const OldMember& old : old_members_) {
         const std::string directory = old.directory.string();
         if (!has_joined_) {
-            problems.push_back(fmt::format(
-                "damaged data is set aside in {}, and the node waits for a majority of its cluster",
-                directory));
+            problems.push_back(
+                fmt::format(
+                    "damaged data is set aside in {}, and the node waits for a majority of its "
+                    "cluster",
+                    directory));
         } else if (old.incomplete) {
-            problems.push_back(fmt::format(
-                "queues that are not replicated may have lost messages with the data in {}",
-                directory));
+            problems.push_back(
+                fmt::format(
+                    "queues that are not replicated may have lost messages with the data in {}",
+                    directory));
         }
         if (old.obstructed_checks >= kChecksBeforeReport)
             problems.push_back("the repair cannot finish: " + old.obstacle);

@@ -91,7 +91,7 @@ inline Milliseconds oldest_age(const UnackedList& list, Milliseconds elapsed) {
     return oldest ? elapsed - oldest->handed_out_at : Milliseconds(0);
 }
 
-template <std::atomic<std::uint64_t> ConnectionStats::*Counter>
+template <std::atomic<std::uint64_t> ConnectionStats::* Counter>
 std::uint64_t traffic(const SessionState& session) {
     return (*session.stats.*Counter).load(std::memory_order_relaxed);
 }

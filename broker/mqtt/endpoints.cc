@@ -108,11 +108,12 @@ boost::json::array stored_subscriptions(const StoredSession& stored) {
         sorted[stored.as_written(one)] = one.options;
     boost::json::array out;
     for (const auto& [filter, options] : sorted) {
-        out.push_back(boost::json::object{
-            {"filter", json_text(filter)},
-            {"qos", options.qos},
-            {"no_local", options.no_local},
-            {"retain_as_published", options.retain_as_published}});
+        out.push_back(
+            boost::json::object{
+                {"filter", json_text(filter)},
+                {"qos", options.qos},
+                {"no_local", options.no_local},
+                {"retain_as_published", options.retain_as_published}});
     }
     return out;
 }

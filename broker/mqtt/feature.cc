@@ -147,22 +147,28 @@ constexpr CtlVerb kMqttVerbs[] = {
 
 }  // namespace
 
-constinit const Feature kMqttFeature {
-    .name = "mqtt", .title = "MQTT", .option = "LEVERET_MQTT", .plugins = kMqttPlugins,
+constinit const Feature kMqttFeature{
+    .name = "mqtt",
+    .title = "MQTT",
+    .option = "LEVERET_MQTT",
+    .plugins = kMqttPlugins,
     .protocol = DefaultPorts{1883, 15675},
-    .key_rules = [] { return std::span<const KeyRule>(kMqttKeyRules); }, .terms = kMqttTerms,
-    .finish_config = mqtt_defaults, .verbs = [] { return std::span<const CtlVerb>(kMqttVerbs); },
+    .key_rules = [] { return std::span<const KeyRule>(kMqttKeyRules); },
+    .terms = kMqttTerms,
+    .finish_config = mqtt_defaults,
+    .verbs = [] { return std::span<const CtlVerb>(kMqttVerbs); },
 #if !defined(LEVERET_WITHOUT_MQTT) && !defined(LEVERET_WITHOUT_HTTP_API)
     .routes = [] { return std::vector{mqtt_endpoints()}; },
 #endif
     // A member answers the claims of client IDs that others make, even without a port of its own.
-        .is_wanted =
-            [](const ApplicationOptions& options) {
-                return !options.config.protocol("mqtt").listeners.empty() ||
-                       wants_cluster(options.config) || options.load_config;
-            },
+    .is_wanted =
+        [](const ApplicationOptions& options) {
+            return !options.config.protocol("mqtt").listeners.empty() ||
+                   wants_cluster(options.config) || options.load_config;
+        },
 #ifndef LEVERET_WITHOUT_MQTT
-    .make_service = make_mqtt_service, .inner_lanes = 1,
+    .make_service = make_mqtt_service,
+    .inner_lanes = 1,
 #endif
     .upgrade_notes = kMqttUpgradeNotes,
 };

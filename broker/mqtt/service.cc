@@ -50,8 +50,9 @@ public:
             timer_.arm_at_latest(time, node_.clock.now().monotonic);
         };
         // The functions that wait in the core's loop refer to the host.
-        host_ = &node_.keep(std::make_shared<mqtt::NodeHost>(
-            *node_.core, config(), random_, node_.log, std::move(hooks)));
+        host_ = &node_.keep(
+            std::make_shared<mqtt::NodeHost>(
+                *node_.core, config(), random_, node_.log, std::move(hooks)));
         node_.parts.add(*host_);
         node_.relay_subscribers[mqtt::kRegistryService] =
             std::bind_front(&mqtt::NodeHost::on_relayed, host_);

@@ -127,8 +127,13 @@ void ClientPorts::make_lanes() {
         options.session = session_options_;
         options.socket = socket_options(config);
         options.on_read = [&watch = *node_.watch](std::size_t bytes) { watch.count_read(bytes); };
-        lanes_.push_back(std::make_unique<Lane>(
-            std::move(options), *node_.thread, node_.message_clock, connection_log_, node_.fail));
+        lanes_.push_back(
+            std::make_unique<Lane>(
+                std::move(options),
+                *node_.thread,
+                node_.message_clock,
+                connection_log_,
+                node_.fail));
         node_.thread->add_lane(*lanes_.back());
     }
 }

@@ -20,7 +20,7 @@ namespace fs = std::filesystem;
 /// not exist. `missing` is the data directory if it has to be created below `path`, and otherwise
 /// empty.
 std::string fault_at(const fs::path& path, const fs::path& missing = {}) {
-    struct stat status {};
+    struct stat status{};
     const bool seen = ::stat(path.c_str(), &status) == 0;
     if (!seen && errno == ENOENT) return {};
     const int wanted = R_OK | W_OK | (S_ISDIR(status.st_mode) ? X_OK : 0);

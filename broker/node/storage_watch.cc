@@ -37,12 +37,13 @@ std::vector<std::string> StorageWatch::problems() const {
     for (const storage::QueueUid uid : core_.findings().damaged_queues) {
         const Queue* const queue = core_.topology().find_queue(uid);
         if (!queue || !queue->is_damaged() || problems.size() >= kDamagedQueuesNamedMax) continue;
-        problems.push_back(fmt::format(
-            "queue '{}' in vhost '{}' is stopped by damaged messages{}",
-            queue->entry.name,
-            queue->entry.vhost->name(),
-            queue->has_damaged_page ? " among those that it has paged out; restart the broker"
-                                    : ""));
+        problems.push_back(
+            fmt::format(
+                "queue '{}' in vhost '{}' is stopped by damaged messages{}",
+                queue->entry.name,
+                queue->entry.vhost->name(),
+                queue->has_damaged_page ? " among those that it has paged out; restart the broker"
+                                        : ""));
     }
     if (const std::string damage = store_.health().damage; !damage.empty())
         problems.push_back("stored data is damaged: " + damage);

@@ -61,12 +61,13 @@ std::string describe_loss(const Topology& topology, const NodeLoss& loss) {
         const std::uint64_t messages = is_here ? count_messages(queue) : 0;
         if (is_here ? messages == 0 : !queue.persistent) return;
         if (places.size() >= kNamedMax) return void(++unnamed);
-        places.push_back(fmt::format(
-            "{} in {} '{}' in vhost '{}'",
-            is_here ? std::to_string(messages) : "those",
-            queue.delays_for ? "exchange" : "queue",
-            queue.name,
-            queue.vhost->name()));
+        places.push_back(
+            fmt::format(
+                "{} in {} '{}' in vhost '{}'",
+                is_here ? std::to_string(messages) : "those",
+                queue.delays_for ? "exchange" : "queue",
+                queue.name,
+                queue.vhost->name()));
     });
     if (unnamed > 0) places.push_back(fmt::format("and in {} more", unnamed));
     return fmt::format("{}", fmt::join(places, ", "));

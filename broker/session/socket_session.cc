@@ -107,7 +107,7 @@ void SocketSession::close_if_stalled() {
 
 void SocketSession::on_timer(Time now) {
     socket_.now = now;
-    socket_.deadline&&* socket_.deadline <= now.monotonic ? on_deadline() : on_tick();
+    socket_.deadline && *socket_.deadline <= now.monotonic ? on_deadline() : on_tick();
 }
 
 void SocketSession::on_deadline() {

@@ -65,25 +65,26 @@ void SqsServer::attach() {
     // The other half of the memory for unacknowledged messages is left to AMQP consumers.
     const std::uint64_t in_flight_bytes_max = budgets_of(config, 0).unacked_bytes_max / 2;
     const std::uint64_t watermark = config.memory_limit_bytes;
-    endpoint_ = &node_.keep(std::make_shared<sqs::Endpoint>(sqs::EndpointParts{
-        *node_.core,
-        node_.clock,
-        random_,
-        config.of<SqsConfig>().vhost,
-        config.of<SqsConfig>().creates_queues,
-        [&thread, lane](CommandBatch batch) { thread.submit_inner(lane, std::move(batch)); },
-        thread.index_of_inner(lane),
-        std::bind_front(&CoreThread::administer, &thread),
-        in_flight_bytes_max,
-        watermark / 4,
-        watermark / 16,
-        watermark / 8,
-        [&thread](cluster::NodeId peer, Bytes bytes) {
-            thread.call([peer, bytes = std::move(bytes)](Core& core, Time) mutable {
-                core.relay(peer, std::move(bytes));
-            });
-        },
-        observer_}));
+    endpoint_ = &node_.keep(
+        std::make_shared<sqs::Endpoint>(sqs::EndpointParts{
+            *node_.core,
+            node_.clock,
+            random_,
+            config.of<SqsConfig>().vhost,
+            config.of<SqsConfig>().creates_queues,
+            [&thread, lane](CommandBatch batch) { thread.submit_inner(lane, std::move(batch)); },
+            thread.index_of_inner(lane),
+            std::bind_front(&CoreThread::administer, &thread),
+            in_flight_bytes_max,
+            watermark / 4,
+            watermark / 16,
+            watermark / 8,
+            [&thread](cluster::NodeId peer, Bytes bytes) {
+                thread.call([peer, bytes = std::move(bytes)](Core& core, Time) mutable {
+                    core.relay(peer, std::move(bytes));
+                });
+            },
+            observer_}));
     node_.relay_subscribers[sqs::kPeerMessageVersion] = [this](const Relayed& relayed) {
         endpoint_->on_relayed(relayed);
         arm();
@@ -104,22 +105,23 @@ void SqsServer::make_handler() {
             "sqs.accept_any_key is set: every client that reaches the SQS port acts as user '{}'",
             access.default_user);
     access.loopback_users = {config.loopback_users.begin(), config.loopback_users.end()};
-    handler_ = &node_.keep(std::make_shared<sqs::Handler>(sqs::HandlerParts{
-        *endpoint_,
-        *node_.core,
-        node_.clock,
-        std::move(access),
-        [this](std::function<void()> work) {
-            node_.thread->loop().post([this, work = std::move(work)] {
-                work();
-                arm();
-            });
-        },
-        [this] { return node_.clients.is_accepting(); },
-        [&resources = *node_.watch](std::size_t bytes) {
-            resources.wake();
-            resources.count_read(bytes);
-        }}));
+    handler_ = &node_.keep(
+        std::make_shared<sqs::Handler>(sqs::HandlerParts{
+            *endpoint_,
+            *node_.core,
+            node_.clock,
+            std::move(access),
+            [this](std::function<void()> work) {
+                node_.thread->loop().post([this, work = std::move(work)] {
+                    work();
+                    arm();
+                });
+            },
+            [this] { return node_.clients.is_accepting(); },
+            [&resources = *node_.watch](std::size_t bytes) {
+                resources.wake();
+                resources.count_read(bytes);
+            }}));
 }
 
 void SqsServer::arm() {

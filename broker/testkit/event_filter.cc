@@ -240,9 +240,11 @@ EventFilter::EventFilter(Request& request, std::size_t nodes) {
                        (one.is_string() && broker::find_protocol(one.get_string()));
             });
         if (!may_have_channel && (key == "channel" || key == "consumer_tag"))
-            request.reject(fmt::format(
-                "no event can match: only AMQP and other protocols with connections have a '{}'",
-                key));
+            request.reject(
+                fmt::format(
+                    "no event can match: only AMQP and other protocols with connections have a "
+                    "'{}'",
+                    key));
         const auto is_node = [nodes](const json::value& one) {
             return one.is_int64() && static_cast<std::uint64_t>(one.get_int64()) < nodes;
         };

@@ -49,13 +49,14 @@ Bytes report_queues(const std::vector<NodeStatus>& nodes, json::array& out) {
             queue->ready,
             queue->unacked,
             queue->consumers);
-        out.push_back(json::object{
-            {"vhost", broker::json_text(queue->vhost)},
-            {"name", broker::json_text(queue->name)},
-            {"node", node},
-            {"ready", queue->ready},
-            {"unacked", queue->unacked},
-            {"consumers", queue->consumers}});
+        out.push_back(
+            json::object{
+                {"vhost", broker::json_text(queue->vhost)},
+                {"name", broker::json_text(queue->name)},
+                {"node", node},
+                {"ready", queue->ready},
+                {"unacked", queue->unacked},
+                {"consumers", queue->consumers}});
     }
     return text;
 }

@@ -191,12 +191,13 @@ void NodeProbe::list_clients(NodeStatus& out) {
             for (const auto& [place, delivery] : channel.unacked)
                 if (delivery.is_held) ++counts[{client.describe(delivery.tag), delivery.queue}];
             for (const auto& [holder, count] : counts) {
-                out.held.push_back(fmt::format(
-                    "{} holds {} unacknowledged message{} of queue '{}'",
-                    holder.first,
-                    count,
-                    count == 1 ? "" : "s",
-                    holder.second));
+                out.held.push_back(
+                    fmt::format(
+                        "{} holds {} unacknowledged message{} of queue '{}'",
+                        holder.first,
+                        count,
+                        count == 1 ? "" : "s",
+                        holder.second));
             }
             if (std::ranges::any_of(channel.unacked, [](const auto& one) {
                     return one.second.message && has_celery_eta(*one.second.message);

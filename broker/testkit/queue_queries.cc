@@ -95,10 +95,11 @@ Answer list_messages(KitState& kit, const json::object& object) {
             if (const Bytes missing = explain_missing(nodes, query); !missing.empty())
                 return Answer::failure(404, "not_found", missing);
             if (kit.clock.now().monotonic >= query.deadline)
-                return Answer::timeout(fmt::format(
-                    "no running node has the messages of queue '{}' after {} ms",
-                    query.queue,
-                    query.timeout.count()));
+                return Answer::timeout(
+                    fmt::format(
+                        "no running node has the messages of queue '{}' after {} ms",
+                        query.queue,
+                        query.timeout.count()));
         }
         kit.nodes.pause(kQueryInterval);
     }
@@ -117,14 +118,15 @@ Answer await_consumers(KitState& kit, const json::object& object) {
         if (count >= query.count) return {200, {{"consumers", count}}};
         if (kit.clock.now().monotonic >= query.deadline) {
             const Bytes missing = explain_missing(inspect_nodes(kit), query);
-            return Answer::timeout(fmt::format(
-                "queue '{}' has {} of {} expected consumers after {} ms{}{}",
-                query.queue,
-                count,
-                query.count,
-                query.timeout.count(),
-                missing.empty() ? "" : ": ",
-                missing));
+            return Answer::timeout(
+                fmt::format(
+                    "queue '{}' has {} of {} expected consumers after {} ms{}{}",
+                    query.queue,
+                    count,
+                    query.count,
+                    query.timeout.count(),
+                    missing.empty() ? "" : ": ",
+                    missing));
         }
         kit.nodes.pause(kQueryInterval);
     }

@@ -92,12 +92,13 @@ Answer Record::find(
     lock.unlock();
     Answer answer;
     if (count && found.size() < *count) {
-        answer = Answer::timeout(fmt::format(
-            "{} of {} expected events came within {} ms:{}",
-            found.size(),
-            *count,
-            timeout.count(),
-            filter.to_text()));
+        answer = Answer::timeout(
+            fmt::format(
+                "{} of {} expected events came within {} ms:{}",
+                found.size(),
+                *count,
+                timeout.count(),
+                filter.to_text()));
     }
     answer.body["events"] = events_json(found);
     answer.body["last"] = last;

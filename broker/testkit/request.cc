@@ -27,12 +27,13 @@ void Request::on_wrong(std::string_view key, json::kind expected, std::uint64_t 
 std::optional<Bytes> Request::word(std::string_view key, WordList valid) {
     std::optional<Bytes> given = text(key);
     if (!given || std::ranges::count(valid, *given) > 0) return given;
-    reject(fmt::format(
-        "'{}' must be one of {}, got '{}'; did you mean '{}'?",
-        key,
-        fmt::join(valid, ", "),
-        *given,
-        nearest_word(*given, valid)));
+    reject(
+        fmt::format(
+            "'{}' must be one of {}, got '{}'; did you mean '{}'?",
+            key,
+            fmt::join(valid, ", "),
+            *given,
+            nearest_word(*given, valid)));
     return std::nullopt;
 }
 

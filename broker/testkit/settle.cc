@@ -80,8 +80,12 @@ void list_backlogs(const Statuses& nodes, const SettleOptions& options, std::vec
             const auto consumer = consumers.find({queue.vhost, queue.name});
             const std::uint64_t count = queue.ready + queue.unacked;
             if (queue.has_deliveries && consumer != consumers.end()) {
-                out.push_back(fmt::format(
-                    "queue '{}' has {} ready for {}", queue.name, queue.ready, consumer->second));
+                out.push_back(
+                    fmt::format(
+                        "queue '{}' has {} ready for {}",
+                        queue.name,
+                        queue.ready,
+                        consumer->second));
             } else if (count > 0 && std::ranges::count(options.empty, queue.name) > 0) {
                 out.push_back(fmt::format("queue '{}' is not empty: it has {}", queue.name, count));
             }
@@ -160,8 +164,9 @@ std::optional<Answer> refuse_auto_acks(const KitState& kit, const SettleOptions&
 
 Answer not_settled(std::vector<Bytes> busy, Milliseconds timeout) {
     if (busy.empty()) busy.emplace_back("clients or timers keep causing new work");
-    Answer answer = Answer::timeout(broker::json_text(
-        fmt::format("not settled within {} ms: {}", timeout.count(), fmt::join(busy, "; "))));
+    Answer answer = Answer::timeout(
+        broker::json_text(
+            fmt::format("not settled within {} ms: {}", timeout.count(), fmt::join(busy, "; "))));
     answer.body["busy"] = broker::json_texts(busy);
     return answer;
 }
@@ -249,12 +254,14 @@ Answer advance_clock(KitState& kit, Milliseconds duration, const SettleOptions& 
         std::optional<Milliseconds> next;
         SettleOptions of_step = options;
         of_step.ignores_lost_links = left > Milliseconds(0);
-        Answer answer = steps < steps_max
-                            ? wait_until_settled(kit, of_step, &next)
-                            : Answer::timeout(fmt::format(
-                                  "there were {} deadlines on the way, so messages probably expire "
-                                  "in a loop",
-                                  steps_max));
+        Answer answer =
+            steps < steps_max
+                ? wait_until_settled(kit, of_step, &next)
+                : Answer::timeout(
+                      fmt::format(
+                          "there were {} deadlines on the way, so messages probably expire "
+                          "in a loop",
+                          steps_max));
         if (!answer.is_ok()) {
             answer.body["reason"].get_string() += fmt::format(
                 " (the clock has advanced by {} of {} ms)",

@@ -72,11 +72,13 @@ DiscoveryResult<void> Registration::renew_mark() {
         return std::move(there).error();
     }
     if (marked_cluster(*there) == marked_cluster(mark_)) return {};
-    return transient(fmt::format(
-        "the mark there is of cluster {0}, and this node belongs to {1}: new nodes wait for {0} "
-        "until 'leveret ctl forget_cluster {0}' declares it permanently lost",
-        marked_cluster(*there),
-        marked_cluster(mark_)));
+    return transient(
+        fmt::format(
+            "the mark there is of cluster {0}, and this node belongs to {1}: new nodes wait for "
+            "{0} "
+            "until 'leveret ctl forget_cluster {0}' declares it permanently lost",
+            marked_cluster(*there),
+            marked_cluster(mark_)));
 }
 
 /// Logs the error. The same error is logged at most once per minute.

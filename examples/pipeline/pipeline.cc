@@ -46,7 +46,7 @@ bool has_work(const leveret::QueueStatus& queue) {
 int main(int count, char** arguments) try {
     if (count != 2) throw std::invalid_argument("usage: pipeline DIRECTORY");
     static std::atomic<bool> is_stopped = false;
-    struct sigaction stop {};  // Without SA_RESTART, the signal also ends a wait for input.
+    struct sigaction stop{};  // Without SA_RESTART, the signal also ends a wait for input.
     stop.sa_handler = [](int) { is_stopped = true; };
     for (const int number : {SIGINT, SIGTERM}) sigaction(number, &stop, nullptr);
 

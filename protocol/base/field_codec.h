@@ -37,8 +37,10 @@ public:
         store_big_endian(reserve(sizeof value), static_cast<std::make_unsigned_t<Number>>(value));
     }
     template <class Enum>
-    requires std::is_enum_v<Enum>
-    void operator()(const Enum& value) { (*this)(std::to_underlying(value)); }
+        requires std::is_enum_v<Enum>
+    void operator()(const Enum& value) {
+        (*this)(std::to_underlying(value));
+    }
     template <class Tag, class Value>
     void operator()(const StrongId<Tag, Value>& value) {
         (*this)(value.value());
@@ -47,11 +49,11 @@ public:
     template <class T>
     void operator()(const std::vector<T>& values) {
         (*this)(static_cast<std::uint32_t>(values.size()));
-        for (const T& value : values) static_cast<Format&> (*this)(value);
+        for (const T& value : values) static_cast<Format&>(*this)(value);
     }
     template <class T>
     void operator()(const Boxed<T>& value) {
-        static_cast<Format&> (*this)(*value);
+        static_cast<Format&>(*this)(*value);
     }
 
 protected:
@@ -104,11 +106,11 @@ public:
     void operator()(std::vector<T>& values) {
         values.clear();
         for (std::uint32_t left = in_.u32(); left > 0 && in_.ok(); --left)
-            static_cast<Format&> (*this)(values.emplace_back());
+            static_cast<Format&>(*this)(values.emplace_back());
     }
     template <class T>
     void operator()(Boxed<T>& value) {
-        static_cast<Format&> (*this)(*value);
+        static_cast<Format&>(*this)(*value);
     }
 
 protected:

@@ -20,10 +20,9 @@ public:
     constexpr ShortView() = default;
     /// The compiler checks the length of a literal.
     template <std::size_t kSize>
-    requires(kSize <= kBytesMax + 1)
-        // NOLINTNEXTLINE(*-avoid-c-arrays,*-explicit-*): a string literal is an array.
-        constexpr ShortView(const char (&literal)[kSize])
-        : ByteView(literal) {}
+        requires(kSize <= kBytesMax + 1)
+    // NOLINTNEXTLINE(*-avoid-c-arrays,*-explicit-*): a string literal is an array.
+    constexpr ShortView(const char (&literal)[kSize]) : ByteView(literal) {}
     /// The compiler checks the length of a constant.
     // NOLINTNEXTLINE(*-explicit-*): a constant converts like a literal.
     consteval ShortView(ByteView constant) : ByteView(constant) {

@@ -95,8 +95,9 @@ private:
         const ByteView key = publish.message->routing_key();
         last_published_ = publish.message;
         if (key == "fail")
-            return give(ChannelFailed{
-                kId, publish.channel, amqp::AmqpError{amqp::ReplyCode::not_found, "no"}});
+            return give(
+                ChannelFailed{
+                    kId, publish.channel, amqp::AmqpError{amqp::ReplyCode::not_found, "no"}});
         const bool is_deleted_once = key.starts_with("once");
         if (is_deleted_once && !returned_.emplace(key).second) {
             // The confirm of a repeat arrives only after the next return.
@@ -120,14 +121,15 @@ private:
         reply(consume.channel, amqp::BasicConsumeOk{});
         const bool no_ack = consume.method->no_ack;
         for (DeliveryIndex i = 0; last_published_ && i < 3; ++i)
-            give(Deliver{
-                kId,
-                consume.channel,
-                false,
-                no_ack,
-                consume.slot,
-                no_ack ? 0 : i,
-                last_published_});
+            give(
+                Deliver{
+                    kId,
+                    consume.channel,
+                    false,
+                    no_ack,
+                    consume.slot,
+                    no_ack ? 0 : i,
+                    last_published_});
     }
 
     void reply(ChannelId channel, amqp::Method method) {

@@ -155,10 +155,11 @@ private:
         leveret::ConsumeOptions options;
         options.prefetch = 4;
         options.transactional = uses_transactions_;
-        engine().add(std::make_shared<api::Subscription>(
-            engine(), method, options, inbox_, [this](const api::Result<void>& started) {
-                is_subscribed_ = static_cast<bool>(started);
-            }));
+        engine().add(
+            std::make_shared<api::Subscription>(
+                engine(), method, options, inbox_, [this](const api::Result<void>& started) {
+                    is_subscribed_ = static_cast<bool>(started);
+                }));
     }
 
     const Bytes queue_;

@@ -134,10 +134,11 @@ private:
     }
     void on_frame(const ::lvt::stomp::Frame& frame) override {
         if (frame.command == "CONNECTED") {
-            return send(fmt::format(
-                "SUBSCRIBE\nid:1\ndestination:/amq/queue/{}\nack:client-individual\n"
-                "prefetch-count:4\n",
-                queue_));
+            return send(
+                fmt::format(
+                    "SUBSCRIBE\nid:1\ndestination:/amq/queue/{}\nack:client-individual\n"
+                    "prefetch-count:4\n",
+                    queue_));
         }
         ledger_.delivered(frame.body, frame.flag("redelivered").value_or(false), last_in_order_);
         unacknowledged_.emplace_back(frame.find("ack").value_or(""));

@@ -47,8 +47,9 @@ TEST_F(LargeCommitsTest, KeepsLaterOnesForTheNextRetirement) {
 
 TEST(LiveIndex, KnowsOfEveryRunWhetherOneOfItsMessagesLives) {
     const QueueUid uid{1};
-    LiveIndex live(std::vector{
-        QueueState{.queue = uid, .next_seq = 20, .floor = 4, .settled = {{6, 3}, {12, 1}}}});
+    LiveIndex live(
+        std::vector{
+            QueueState{.queue = uid, .next_seq = 20, .floor = 4, .settled = {{6, 3}, {12, 1}}}});
     for (Seq first = 1; first < 20; ++first) {
         bool lives = false;
         for (Seq last = first; last < 20; ++last) {

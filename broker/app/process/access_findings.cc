@@ -90,11 +90,14 @@ void examine_sqs_clients(const Config& config, const RunningBroker& running, Acc
     };
     if (!sqs.accepts_any_key &&
         !(takes_internal_passwords(config) && has_public_password(config.default_user, running)))
-        out.push_back(fmt::format(
-            "local SQS clients need an access key and its secret, because user '{}' cannot log in "
-            "with the password guest. Use 'leveret ctl add_sqs_key', and set sqs.keys_only = true "
-            "to confirm it",
-            config.default_user.name));
+        out.push_back(
+            fmt::format(
+                "local SQS clients need an access key and its secret, because user '{}' cannot log "
+                "in "
+                "with the password guest. Use 'leveret ctl add_sqs_key', and set sqs.keys_only = "
+                "true "
+                "to confirm it",
+                config.default_user.name));
     else if (running.is_lenient && std::ranges::any_of(running.all("parameters"), is_key))
         out.emplace_back("a local SQS client that names an access key will need that key's secret");
 }
@@ -111,18 +114,20 @@ void examine_links(const Config& config, const RunningBroker& running, AccessWar
     if (!config.logins.chain.empty() || !config.logins.http_chain.empty())
         authors.emplace_back("users of login backends");
     if (authors.empty()) return;
-    out.push_back(fmt::format(
-        "policymakers ({}) will not be able to change operator policies and limits",
-        fmt::join(authors, ", ")));
+    out.push_back(
+        fmt::format(
+            "policymakers ({}) will not be able to change operator policies and limits",
+            fmt::join(authors, ", ")));
     for (const json::object& link : running.all("parameters")) {
         const Bytes component = string_field(link, "component");
         if (component != kShovelComponent && !component.starts_with(kUpstreamComponent)) continue;
-        out.push_back(fmt::format(
-            "{} '{}' in vhost '{}': if a policymaker has set it, the link will have only its "
-            "author's rights. To keep all rights, set it again as an administrator",
-            component,
-            string_field(link, "name"),
-            string_field(link, "vhost")));
+        out.push_back(
+            fmt::format(
+                "{} '{}' in vhost '{}': if a policymaker has set it, the link will have only its "
+                "author's rights. To keep all rights, set it again as an administrator",
+                component,
+                string_field(link, "name"),
+                string_field(link, "vhost")));
     }
 }
 
@@ -136,11 +141,12 @@ void examine_redrive_policies(const RunningBroker& running, AccessWarnings& out)
         const Bytes vhost = string_field(redrive, "vhost");
         const auto is_beside = [&](const auto& one) { return string_field(one, "vhost") == vhost; };
         if (std::none_of(others.begin(), redrives.begin(), is_beside)) continue;
-        out.push_back(fmt::format(
-            "queue '{}' in vhost '{}': a policy that matches it will apply beside its "
-            "RedrivePolicy, with its TTL and length limits",
-            string_field(redrive, "name").substr(kRedrivePolicyPrefix.size()),
-            vhost));
+        out.push_back(
+            fmt::format(
+                "queue '{}' in vhost '{}': a policy that matches it will apply beside its "
+                "RedrivePolicy, with its TTL and length limits",
+                string_field(redrive, "name").substr(kRedrivePolicyPrefix.size()),
+                vhost));
     }
 }
 

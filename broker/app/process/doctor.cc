@@ -268,7 +268,7 @@ Finding examine_clock(const Config& config) {
     const Milliseconds now = SystemClock{}.now().wall;
     for (const std::filesystem::path& path :
          {std::filesystem::path{"/proc/self/exe"}, config.data_dir / "journal", config.data_dir}) {
-        struct stat status {};
+        struct stat status{};
         if (::stat(path.c_str(), &status) != 0) continue;
         if (std::chrono::seconds{status.st_mtim.tv_sec} > now + kClockTolerance)
             return {

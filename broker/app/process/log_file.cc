@@ -35,11 +35,12 @@ int LogFile::open_path() {
 void LogFile::reopen() {
     const int error = open_path();
     if (error != 0 && !std::exchange(reopening_, true))
-        complain_(fmt::format(
-            "log.file: {} cannot be opened again: {}; the old file stays in use, and each line "
-            "retries",
-            path_.string(),
-            std::strerror(error)));
+        complain_(
+            fmt::format(
+                "log.file: {} cannot be opened again: {}; the old file stays in use, and each line "
+                "retries",
+                path_.string(),
+                std::strerror(error)));
     if (error == 0) reopening_ = false;
 }
 
@@ -51,15 +52,17 @@ void LogFile::append(std::string_view line, std::string_view gap) {
     if (error == 0) error = write(line);
     if (error != 0) {
         if (missing_++ == 0)
-            complain_(fmt::format(
-                "log.file: {}: {}; the broker continues without it, and each line retries",
-                path_.string(),
-                std::strerror(error)));
+            complain_(
+                fmt::format(
+                    "log.file: {}: {}; the broker continues without it, and each line retries",
+                    path_.string(),
+                    std::strerror(error)));
         return;
     }
     if (const std::uint64_t missed = std::exchange(missing_, 0))
-        complain_(fmt::format(
-            "log.file: {} is written again; {} lines are missing", path_.string(), missed));
+        complain_(
+            fmt::format(
+                "log.file: {} is written again; {} lines are missing", path_.string(), missed));
 }
 
 int LogFile::write(std::string_view& text) {

@@ -36,23 +36,25 @@ json::array own_key_table() {
 json::array unsupported_key_table(std::span<const UnsupportedKey> keys) {
     json::array rows;
     for (const UnsupportedKey& key : keys)
-        rows.push_back(json::object{
-            {"key", key.pattern},
-            {"because", key.because},
-            {"actual_value", key.actual_value},
-            {"form", key.form}});
+        rows.push_back(
+            json::object{
+                {"key", key.pattern},
+                {"because", key.because},
+                {"actual_value", key.actual_value},
+                {"form", key.form}});
     return rows;
 }
 
 json::array discovery_key_table() {
     json::array rows;
     const auto add = [&rows](std::string_view mechanism, const discovery::SettingSpec& key) {
-        rows.push_back(json::object{
-            {"mechanism", mechanism},
-            {"key", key.name},
-            {"variable", key.environment ? key.environment : ""},
-            {"alias_of", key.meant},
-            {"is_ignored", !key.idle.empty()}});
+        rows.push_back(
+            json::object{
+                {"mechanism", mechanism},
+                {"key", key.name},
+                {"variable", key.environment ? key.environment : ""},
+                {"alias_of", key.meant},
+                {"is_ignored", !key.idle.empty()}});
     };
     for (const discovery::SettingSpec& key : discovery::formation_settings()) add("", key);
     for (const discovery::Mechanism& mechanism : discovery::mechanisms())
@@ -89,10 +91,11 @@ json::array route_table() {
         if (!feature->routes) continue;
         for (const std::span<const Endpoint> controller : feature->routes())
             for (const Endpoint& route : controller)
-                rows.push_back(json::object{
-                    {"method", name_of(route.verb)},
-                    {"path", route.path},
-                    {"access", access_name(route.access)}});
+                rows.push_back(
+                    json::object{
+                        {"method", name_of(route.verb)},
+                        {"path", route.path},
+                        {"access", access_name(route.access)}});
     }
     return rows;
 }
@@ -104,14 +107,15 @@ json::array verb_table() {
     for (const CtlVerb& verb : all) {
         json::object options;
         for (const VerbOption& option : options_of(verb)) options[option.name] = option.help;
-        rows.push_back(json::object{
-            {"name", verb.name},
-            {"usage", verb.usage},
-            {"columns", json::value_from(names_in(verb.action.columns))},
-            {"group", group_title(verb.help.group)},
-            {"summary", verb.help.summary},
-            {"options", std::move(options)},
-            {"example", verb.help.example}});
+        rows.push_back(
+            json::object{
+                {"name", verb.name},
+                {"usage", verb.usage},
+                {"columns", json::value_from(names_in(verb.action.columns))},
+                {"group", group_title(verb.help.group)},
+                {"summary", verb.help.summary},
+                {"options", std::move(options)},
+                {"example", verb.help.example}});
     }
     return rows;
 }
@@ -155,16 +159,17 @@ json::array policy_key_table() {
 }  // namespace
 
 std::string tables_as_json() {
-    return json::serialize(json::object{
-        {"keys", key_table()},
-        {"feature_keys", own_key_table()},
-        {"ignored_keys", unsupported_key_table(idle_keys())},
-        {"refused_keys", unsupported_key_table(refused_keys())},
-        {"discovery_keys", discovery_key_table()},
-        {"routes", route_table()},
-        {"verbs", verb_table()},
-        {"queue_arguments", queue_argument_table()},
-        {"policy_keys", policy_key_table()}});
+    return json::serialize(
+        json::object{
+            {"keys", key_table()},
+            {"feature_keys", own_key_table()},
+            {"ignored_keys", unsupported_key_table(idle_keys())},
+            {"refused_keys", unsupported_key_table(refused_keys())},
+            {"discovery_keys", discovery_key_table()},
+            {"routes", route_table()},
+            {"verbs", verb_table()},
+            {"queue_arguments", queue_argument_table()},
+            {"policy_keys", policy_key_table()}});
 }
 
 }  // namespace lvt::broker

@@ -66,12 +66,13 @@ json::object describe_contents(const Topology& topology, const json::object& gap
         const bool is_missing = count == 0 && missing.contains({vhost, name});
         const bool has_gap = missing.contains({vhost, name}) || incomplete.contains({vhost, name});
         messages += count;
-        queues.push_back(json::object{
-            {"vhost", json_text(vhost)},
-            {"name", json_text(name)},
-            {"type", type},
-            {"messages", is_missing ? json::value() : json::value(count)},
-            {"partial", has_gap && !is_missing}});
+        queues.push_back(
+            json::object{
+                {"vhost", json_text(vhost)},
+                {"name", json_text(name)},
+                {"type", type},
+                {"messages", is_missing ? json::value() : json::value(count)},
+                {"partial", has_gap && !is_missing}});
     }
     return {
         {"vhosts", topology.vhosts().size()},

@@ -31,9 +31,8 @@ void store_user(const CallPtr& call, PutUser user, Require require) {
         if (!is_hash) warnings.emplace_back("that is not a password hash, so no password logs in");
     }
     call->administer(
-        ChangeDefinitions{{std::move(user)}, require}, [call, warnings](const AdminReply&) {
-            call->value(json::object{{"warnings", warnings}});
-        });
+        ChangeDefinitions{{std::move(user)}, require},
+        [call, warnings](const AdminReply&) { call->value(json::object{{"warnings", warnings}}); });
 }
 
 void create_user(const CallPtr& call) {

@@ -59,8 +59,9 @@ boost::json::object backup_report(
         kept += queue.persistent && (is_kept || lags) && queue.delays_for == nullptr ? 1 : 0;
         if (!queue.persistent || (is_kept && !lags)) return;
         (lags ? incomplete : missing)
-            .push_back(boost::json::object{
-                {"vhost", json_text(queue.vhost->name())}, {"name", json_text(queue.name)}});
+            .push_back(
+                boost::json::object{
+                    {"vhost", json_text(queue.vhost->name())}, {"name", json_text(queue.name)}});
     });
     return {
         {"queues", kept},

@@ -38,10 +38,11 @@ void check_next_queue(const std::shared_ptr<DiscardRun>& run) {
             return run->call->internal_error(reply.text);
         const QueueEntry* const queue = run->call->topology().find_entry(uid);
         if (queue && reply.count > 0) {
-            run->rows.push_back(boost::json::object{
-                {"vhost", json_text(queue->vhost->name())},
-                {"name", json_text(queue->name)},
-                {"discarded", reply.count}});
+            run->rows.push_back(
+                boost::json::object{
+                    {"vhost", json_text(queue->vhost->name())},
+                    {"name", json_text(queue->name)},
+                    {"discarded", reply.count}});
         }
         node_of(run->call).thread->loop().post([run] { check_next_queue(run); });
     });

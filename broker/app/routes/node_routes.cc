@@ -26,10 +26,11 @@ constexpr Milliseconds kAppChangeTimeout = std::chrono::hours(24);
 json::array certificate_rows(const NodeContext& node) {
     json::array rows;
     for (const TlsCertificate& one : node.describe().certificates)
-        rows.push_back(json::object{
-            {"file", one.file.string()},
-            {"subject", one.subject},
-            {"not_after_s", one.not_after.count() / 1000}});
+        rows.push_back(
+            json::object{
+                {"file", one.file.string()},
+                {"subject", one.subject},
+                {"not_after_s", one.not_after.count() / 1000}});
     return rows;
 }
 
@@ -47,45 +48,47 @@ void get_status(const CallPtr& call) {
     const ToldFacts& facts = self.facts.value();
     const CoreStatus core = call->api.core.status();
     const std::string console = config.log.console_to_stdout ? "<stdout>" : "<stderr>";
-    call->value(json::object{
-        {"node", config.node_name},
-        {"cluster_name", config.server.cluster_name},
-        {"product", facts.product},
-        {"version", facts.version},
-        {"leveret_version", facts.leveret_version},
-        {"is_rabbitmq_4", config.compatibility.version == Compatibility::rabbitmq_4_2().version},
-        {"pid", facts.pid},
-        {"uptime_s", facts.uptime_ms / 1000},
-        // It changes with every start, also within one process.
-        {"instance", operations.started.wall.count()},
-        {"data_dir", config.data_dir.string()},
-        {"log_location", config.log.file.empty() ? console : config.log.file.string()},
-        {"listeners", listener_rows(self)},
-        {"certificates", certificate_rows(operations.node)},
-        {"node_alarms", alarm_rows(members)},
-        {"memory_bytes", facts.memory_bytes},
-        {"memory_limit_bytes", facts.memory_limit_bytes},
-        {"disk_free_bytes", facts.disk_free_bytes},
-        {"disk_free_limit_bytes", facts.disk_free_limit_bytes},
-        {"app_running", operations.app == AppState::running},
-        {"booting", operations.hooks.is_booting()},
-        {"started", has_started(operations)},
-        {"under_maintenance", facts.under_maintenance},
-        {"cannot_serve", facts.cannot_serve},
-        {"storage_problems", json_texts(facts.storage_problems)},
-        {"login_problems", json_texts(facts.login_problems)},
-        {"vhosts", call->topology().vhosts().size()},
-        {"connections", core.connections},
-        {"channels", core.channels},
-        {"consumers", core.consumers},
-        {"queues", core.queues},
-        {"exchanges", core.exchanges},
-        {"messages", core.messages_ready + core.messages_unacknowledged},
-        {"messages_ready", core.messages_ready},
-        {"messages_unacknowledged", core.messages_unacknowledged},
-        {"messages_published", core.messages_published},
-        {"messages_delivered", core.messages_delivered},
-        {"resident_bytes", core.resident_bytes}});
+    call->value(
+        json::object{
+            {"node", config.node_name},
+            {"cluster_name", config.server.cluster_name},
+            {"product", facts.product},
+            {"version", facts.version},
+            {"leveret_version", facts.leveret_version},
+            {"is_rabbitmq_4",
+             config.compatibility.version == Compatibility::rabbitmq_4_2().version},
+            {"pid", facts.pid},
+            {"uptime_s", facts.uptime_ms / 1000},
+            // It changes with every start, also within one process.
+            {"instance", operations.started.wall.count()},
+            {"data_dir", config.data_dir.string()},
+            {"log_location", config.log.file.empty() ? console : config.log.file.string()},
+            {"listeners", listener_rows(self)},
+            {"certificates", certificate_rows(operations.node)},
+            {"node_alarms", alarm_rows(members)},
+            {"memory_bytes", facts.memory_bytes},
+            {"memory_limit_bytes", facts.memory_limit_bytes},
+            {"disk_free_bytes", facts.disk_free_bytes},
+            {"disk_free_limit_bytes", facts.disk_free_limit_bytes},
+            {"app_running", operations.app == AppState::running},
+            {"booting", operations.hooks.is_booting()},
+            {"started", has_started(operations)},
+            {"under_maintenance", facts.under_maintenance},
+            {"cannot_serve", facts.cannot_serve},
+            {"storage_problems", json_texts(facts.storage_problems)},
+            {"login_problems", json_texts(facts.login_problems)},
+            {"vhosts", call->topology().vhosts().size()},
+            {"connections", core.connections},
+            {"channels", core.channels},
+            {"consumers", core.consumers},
+            {"queues", core.queues},
+            {"exchanges", core.exchanges},
+            {"messages", core.messages_ready + core.messages_unacknowledged},
+            {"messages_ready", core.messages_ready},
+            {"messages_unacknowledged", core.messages_unacknowledged},
+            {"messages_published", core.messages_published},
+            {"messages_delivered", core.messages_delivered},
+            {"resident_bytes", core.resident_bytes}});
 }
 
 void get_cluster_status(const CallPtr& call) {

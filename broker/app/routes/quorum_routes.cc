@@ -93,10 +93,11 @@ json::array leader_table(
     });
     json::array out;
     for (auto one = by_node.rbegin(); one != by_node.rend(); ++one) {
-        out.push_back(json::array{
-            json::array{"Node name", json::value(one->first)},
-            json::array{"Number of quorum queues", one->second.quorum},
-            json::array{"Number of replicated classic queues", one->second.classic}});
+        out.push_back(
+            json::array{
+                json::array{"Node name", json::value(one->first)},
+                json::array{"Number of quorum queues", one->second.quorum},
+                json::array{"Number of replicated classic queues", one->second.classic}});
         if (has_streams)
             out.back().get_array().push_back(json::array{"Number of streams", one->second.streams});
     }

@@ -70,16 +70,18 @@ void decide_recovery(const std::vector<MemberSaid>& replies, const CallPtr& call
         answering += member.voter && answers ? 1 : 0;
     }
     if (voters == 0 || 2 * answering > voters)
-        return call->unavailable(fmt::format(
-            "a majority of the cluster answers ({} of {} voting members), so there is nothing "
-            "to recover. Remove a lost node with forget_cluster_node",
-            answering,
-            voters));
+        return call->unavailable(
+            fmt::format(
+                "a majority of the cluster answers ({} of {} voting members), so there is nothing "
+                "to recover. Remove a lost node with forget_cluster_node",
+                answering,
+                voters));
     // A leader has a majority, even if this node cannot reach all of it.
     if (std::ranges::find(survivors, json_text(cluster.leader)) != survivors.end())
-        return call->unavailable(fmt::format(
-            "{} answers and leads the cluster. If it has just lost its majority, try again",
-            cluster.leader));
+        return call->unavailable(
+            fmt::format(
+                "{} answers and leads the cluster. If it has just lost its majority, try again",
+                cluster.leader));
     boost::json::object report = recovery_report(call->api.core);
     report["old_cluster_id"] = cluster.cluster_id;
     report["lost_nodes"] = std::move(lost);

@@ -124,10 +124,11 @@ void add_member(const CallPtr& call) {
     if (!node.running) return call->unavailable("node_not_running");
     if (!queue->shard) {
         if (queue->server == node.id) return call->done(204);
-        return call->unavailable(fmt::format(
-            "queue '{}' has one replica so far. Two more are added automatically if there are "
-            "three nodes and cluster_replicate is not \"none\"",
-            queue->name));
+        return call->unavailable(
+            fmt::format(
+                "queue '{}' has one replica so far. Two more are added automatically if there are "
+                "three nodes and cluster_replicate is not \"none\"",
+                queue->name));
     }
     const ShardPlace& place = *queue->shard;
     const ShardPlace::Member* const member = place.find(node.id);

@@ -35,15 +35,16 @@ json::array own_status(const CallPtr& call) {
     // RabbitMQ shows the offset of the last message, which is -1 for an empty stream.
     const auto last_before = [](storage::Seq end) { return static_cast<std::int64_t>(end) - 2; };
     json::array rows;
-    rows.push_back(json::object{
-        {"role", queue ? "writer" : "replica"},
-        {"node", call->api.options.node_name},
-        {"epoch", shard == shards.end() ? 1 : shard->term.value()},
-        {"offset", last_before(queue ? queue->stream->end() : record->next_seq())},
-        {"committed_offset", last_before(queue ? queue->committed_end() : record->next_seq())},
-        {"first_offset", (queue ? queue->stream->first() : record->settled().floor()) - 1},
-        {"readers", queue ? queue->consumers.size() : 0},
-        {"segments", kept ? kept->segments().size() : 0}});
+    rows.push_back(
+        json::object{
+            {"role", queue ? "writer" : "replica"},
+            {"node", call->api.options.node_name},
+            {"epoch", shard == shards.end() ? 1 : shard->term.value()},
+            {"offset", last_before(queue ? queue->stream->end() : record->next_seq())},
+            {"committed_offset", last_before(queue ? queue->committed_end() : record->next_seq())},
+            {"first_offset", (queue ? queue->stream->first() : record->settled().floor()) - 1},
+            {"readers", queue ? queue->consumers.size() : 0},
+            {"segments", kept ? kept->segments().size() : 0}});
     return rows;
 }
 
@@ -73,8 +74,9 @@ const QueueEntry* named_stream(const CallPtr& call) {
     if (!queue)
         call->unavailable("Object (queue, stream, exchange, etc) was not found");
     else
-        call->unavailable(fmt::format(
-            "Cannot get stream status of a {} queue", queue_type_name(queue->settings.type)));
+        call->unavailable(
+            fmt::format(
+                "Cannot get stream status of a {} queue", queue_type_name(queue->settings.type)));
     return nullptr;
 }
 

@@ -27,10 +27,11 @@ ListenAddress http_address(const std::string& ip, std::uint16_t port, bool ephem
 }
 
 void warn_of_closed_ports(Draft& draft, const SettingMap& settings, const std::string& name) {
-    draft.config.warnings.push_back(fmt::format(
-        "{0}: {1}.enabled = false closes the ports that {1}.* names",
-        source_of(settings, name + ".enabled"),
-        name));
+    draft.config.warnings.push_back(
+        fmt::format(
+            "{0}: {1}.enabled = false closes the ports that {1}.* names",
+            source_of(settings, name + ".enabled"),
+            name));
 }
 
 Result<void> finish_http_ports(
@@ -79,10 +80,11 @@ void finish_passwords(Draft& draft, const SettingMap& settings) {
     draft.config.password_demand = password_demand(draft);
     const DefaultUser& user = draft.config.default_user;
     if (user.password.empty())
-        draft.config.warnings.push_back(fmt::format(
-            "{}: default_pass is empty: '{}' cannot log in with a password",
-            source_of(settings, "default_pass"),
-            user.name));
+        draft.config.warnings.push_back(
+            fmt::format(
+                "{}: default_pass is empty: '{}' cannot log in with a password",
+                source_of(settings, "default_pass"),
+                user.name));
 }
 
 Result<std::optional<Assignment>> links_listener(

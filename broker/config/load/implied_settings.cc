@@ -179,8 +179,12 @@ Result<PluginNames> finish_deployment(
                 find_unsupported(refused_keys(), "trust_store.directory")->because)};
     for (const std::string& name : *plugins)
         if (const std::string missing = missing_without(name); !missing.empty())
-            config.warnings.push_back(fmt::format(
-                "{}: {} is not in this broker: {}", config.plugins_file.string(), name, missing));
+            config.warnings.push_back(
+                fmt::format(
+                    "{}: {} is not in this broker: {}",
+                    config.plugins_file.string(),
+                    name,
+                    missing));
     return *plugins;
 }
 

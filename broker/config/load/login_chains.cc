@@ -73,11 +73,12 @@ void warn_of_unused_backends(Config& config) {
         const bool is_used =
             backend == "cache" ? logins.uses("http") || logins.uses("ldap") : logins.uses(backend);
         if (is_used || !named.insert(backend).second) continue;
-        config.warnings.push_back(fmt::format(
-            "{}: {} has no effect: auth_backends does not use {}",
-            setting.source,
-            key,
-            backend == "cache" ? "http or ldap" : backend));
+        config.warnings.push_back(
+            fmt::format(
+                "{}: {} has no effect: auth_backends does not use {}",
+                setting.source,
+                key,
+                backend == "cache" ? "http or ldap" : backend));
     }
 }
 

@@ -102,11 +102,12 @@ void report_overrides(const std::vector<Assignment>& given, std::vector<std::str
         if (one.level != Level::environment) continue;
         const auto found = in_files.find(key);
         if (found == in_files.end() || found->second->value == one.value) continue;
-        warnings.push_back(fmt::format(
-            "{}: {} has no effect: {} overrides it",
-            found->second->source,
-            found->second->key,
-            one.source));
+        warnings.push_back(
+            fmt::format(
+                "{}: {} has no effect: {} overrides it",
+                found->second->source,
+                found->second->key,
+                one.source));
     }
 }
 

@@ -44,9 +44,11 @@ Result<void> resolve_references(
         const std::string name(trimmed(std::string_view(value).substr(at + 2, end - at - 2), " "));
         if (given.level != Level::file) {
             if (is_usual_reference(name))
-                return fault(fmt::format(
-                    "$({}) is replaced only in the syntax of rabbitmq.conf; pass the value itself",
-                    name));
+                return fault(
+                    fmt::format(
+                        "$({}) is replaced only in the syntax of rabbitmq.conf; pass the value "
+                        "itself",
+                        name));
             at += 2;
             continue;
         }

@@ -108,10 +108,11 @@ void read_environment_file(
         if (equals != std::string_view::npos && std::ranges::all_of(name, is_of_name))
             value = ShellWord{text.substr(equals + 1), name, environment}.value();
         if (!value) {
-            faults.push_back(fmt::format(
-                "{}:{}: it needs a shell, or names an unset variable; write it as NAME=VALUE",
-                path.string(),
-                number));
+            faults.push_back(
+                fmt::format(
+                    "{}:{}: it needs a shell, or names an unset variable; write it as NAME=VALUE",
+                    path.string(),
+                    number));
             continue;
         }
         const auto given = inherited.find(with_prefix(name));

@@ -58,8 +58,9 @@ void QueueOperations::administer(AdminId id, MoveMessages& request) {
     if (queue->delayed)
         return jobs_.add(
             std::make_unique<DelayedDropJob>(id, *queue, core_, paging_, std::move(request)));
-    jobs_.add(std::make_unique<MoveJob>(
-        id, *queue, core_, paging_, dead_letters_, dispatcher_, std::move(request)));
+    jobs_.add(
+        std::make_unique<MoveJob>(
+            id, *queue, core_, paging_, dead_letters_, dispatcher_, std::move(request)));
 }
 
 std::optional<AdminReply> QueueOperations::refuse(

@@ -25,8 +25,9 @@ Result<void> QueueLogReader::read(
 
 Result<std::vector<QueueLogEntry>> QueueLogReader::read_all(ByteView payload) {
     std::vector<QueueLogEntry> out;
-    LVT_TRY(storage::for_each_entry(
-        payload, [&](const storage::RecordEntry& one) { return read(one, out); }));
+    LVT_TRY(storage::for_each_entry(payload, [&](const storage::RecordEntry& one) {
+        return read(one, out);
+    }));
     return out;
 }
 

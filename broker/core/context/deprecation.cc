@@ -37,8 +37,9 @@ bool use_deprecated(
                 client.host,
                 info_of(feature).name);
         } else {
-            clients.erase(std::ranges::min_element(
-                clients, {}, [](const auto& one) { return one.second.last_at; }));
+            clients.erase(std::ranges::min_element(clients, {}, [](const auto& one) {
+                return one.second.last_at;
+            }));
         }
     }
     DeprecatedUses::Use& use = clients[client];

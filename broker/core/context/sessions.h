@@ -252,8 +252,11 @@ private:
 template <class M>
 void Sessions::reply(ChannelState& channel, M method) {
     core_.effects(channel.session->lane)
-        .push_back(Reply{
-            channel.session->id, channel.id, std::make_unique<amqp::Method>(std::move(method))});
+        .push_back(
+            Reply{
+                channel.session->id,
+                channel.id,
+                std::make_unique<amqp::Method>(std::move(method))});
 }
 
 template <class M>

@@ -127,14 +127,15 @@ public:
         if (from && to) return {};
         left_out_ = true;
         const char* const kind = c.to_queue ? "queue" : "exchange";
-        passed_over_.push_back(fmt::format(
-            "the binding of {} '{}' to exchange '{}' in vhost '{}': there is no {} '{}'",
-            kind,
-            c.destination,
-            c.source,
-            c.vhost,
-            from ? kind : "exchange",
-            from ? c.destination : c.source));
+        passed_over_.push_back(
+            fmt::format(
+                "the binding of {} '{}' to exchange '{}' in vhost '{}': there is no {} '{}'",
+                kind,
+                c.destination,
+                c.source,
+                c.vhost,
+                from ? kind : "exchange",
+                from ? c.destination : c.source));
         return {};
     }
     /// Skips the parameters of a missing virtual host, which a later one would inherit.
@@ -144,11 +145,12 @@ public:
         if (!parameter || !vhost_missing(parameter->vhost)) return {};
         left_out_ = true;
         skipped_starts_.insert(start_command(*parameter).name);
-        passed_over_.push_back(fmt::format(
-            "parameter '{}' of {}: there is no vhost '{}'",
-            parameter->name,
-            parameter->component,
-            parameter->vhost));
+        passed_over_.push_back(
+            fmt::format(
+                "parameter '{}' of {}: there is no vhost '{}'",
+                parameter->name,
+                parameter->component,
+                parameter->vhost));
         return {};
     }
     template <class Other>
@@ -182,11 +184,13 @@ private:
             declare.arguments.add_string("x-queue-type", queue_type_name(queue.settings.type));
         if (declared_type(declare.arguments) == QueueType::stream &&
             declared_type(queue.arguments) == QueueType::stream && !queue.is_stream) {
-            passed_over_.push_back(fmt::format(
-                "stream '{}' in vhost '{}': an earlier version made a classic queue of it, which "
-                "stays. Delete that queue and import again to get a stream",
-                c.name,
-                c.vhost));
+            passed_over_.push_back(
+                fmt::format(
+                    "stream '{}' in vhost '{}': an earlier version made a classic queue of it, "
+                    "which "
+                    "stays. Delete that queue and import again to get a stream",
+                    c.name,
+                    c.vhost));
             return;
         }
         const auto same = check_equivalent(queue, declare, c.vhost);

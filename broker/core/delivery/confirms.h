@@ -41,8 +41,9 @@ inline void report_unroutable(
     if (!is_mandatory) return;
     const SessionState& session = *channel.session;
     core.effects(session.lane)
-        .push_back(ReturnMessage{
-            session.id, channel.id, amqp::ReplyCode::no_route, as_seen(core.pool, message)});
+        .push_back(
+            ReturnMessage{
+                session.id, channel.id, amqp::ReplyCode::no_route, as_seen(core.pool, message)});
 }
 
 }  // namespace lvt::broker

@@ -203,14 +203,15 @@ void Dispatcher::open(Queue& queue) {
     // The session returns the credit of the copy that it gets, which may lack hidden headers.
     ConsumerRound::charge(consumer, *shown);
     core_.effects(session.lane)
-        .emplace_back(Deliver{
-            session.id,
-            channel.id,
-            was_delivered,
-            consumer.no_ack,
-            consumer.slot,
-            index,
-            std::move(shown)});
+        .emplace_back(
+            Deliver{
+                session.id,
+                channel.id,
+                was_delivered,
+                consumer.no_ack,
+                consumer.slot,
+                index,
+                std::move(shown)});
     // The trace comes last, because its check for space may run this queue again.
     if (traced) [[unlikely]]
         listener_.on_delivered(channel, queue, *traced, was_delivered);

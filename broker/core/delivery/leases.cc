@@ -114,14 +114,15 @@ Unacked& deliver_to_holder(CoreContext& core, Consumer& holder, Queue& queue, Qu
     const DeliveryIndex index = holder.unacked.push(
         {std::move(entry), queue.uid, 0, channel.next_ordinal++, core.elapsed(), was_delivered});
     core.effects(channel.session->lane)
-        .push_back(Deliver{
-            channel.session->id,
-            channel.id,
-            was_delivered,
-            false,
-            holder.slot,
-            index,
-            std::move(shown)});
+        .push_back(
+            Deliver{
+                channel.session->id,
+                channel.id,
+                was_delivered,
+                false,
+                holder.slot,
+                index,
+                std::move(shown)});
     return *holder.unacked.find(index);
 }
 

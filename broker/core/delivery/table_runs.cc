@@ -201,8 +201,15 @@ void send_entry(CoreContext& core, Consumer& consumer, MessagePtr message) {
     ConsumerRound::charge(consumer, *message);
     core.work.add_message(0, message->charge(), 1);
     core.effects(channel.session->lane)
-        .emplace_back(Deliver{
-            channel.session->id, channel.id, false, true, consumer.slot, 0, std::move(message)});
+        .emplace_back(
+            Deliver{
+                channel.session->id,
+                channel.id,
+                false,
+                true,
+                consumer.slot,
+                0,
+                std::move(message)});
 }
 
 ByteView text_argument(const Consumer& consumer, ByteView name) {

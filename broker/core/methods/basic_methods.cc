@@ -73,10 +73,11 @@ Done check_not_stopped(const CoreContext& core, const Queue& queue) {
     // malformed is the same on all replicas.
     const bool awaits_replica = queue.entry.replicated && !core.findings.damaged_replica.empty();
     if (!queue.is_stopped() || awaits_replica) return {};
-    return basic_refused(fmt::format(
-        "queue '{}' in vhost '{}' is stopped by damaged messages",
-        queue.entry.name,
-        queue.entry.vhost->name()));
+    return basic_refused(
+        fmt::format(
+            "queue '{}' in vhost '{}' is stopped by damaged messages",
+            queue.entry.name,
+            queue.entry.vhost->name()));
 }
 
 }  // namespace
@@ -365,11 +366,12 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
     const std::uint64_t most = kGotShare * core_.options.unacked_bytes_max;
     if (!method.no_ack && most != 0 && sessions_.got_bytes() >= most &&
         channel.gets.count() >= kUnackedFree) {
-        return basic_refused(fmt::format(
-            "clients hold {} bytes by basic.get without an ack, and may hold {} (twice what "
-            "unacked_memory_ratio leaves for consumers)",
-            sessions_.got_bytes(),
-            most));
+        return basic_refused(
+            fmt::format(
+                "clients hold {} bytes by basic.get without an ack, and may hold {} (twice what "
+                "unacked_memory_ratio leaves for consumers)",
+                sessions_.got_bytes(),
+                most));
     }
     const bool held_back = dispatcher_.is_held_back(queue);
     const auto awaits_commit = [&] {

@@ -301,10 +301,11 @@ Done Publishing::check_rights(ChannelState& channel, const Publish& command) {
     for (const auto& [name, value] : {std::pair("CC", &cc), std::pair("BCC", &bcc)}) {
         if (!*value) continue;
         if (!(*value)->array()) {
-            return refuse(fmt::format(
-                "invalid message: {{unacceptable_type_in_header,\"{}\",{}}}",
-                name,
-                (*value)->type_name()));
+            return refuse(
+                fmt::format(
+                    "invalid message: {{unacceptable_type_in_header,\"{}\",{}}}",
+                    name,
+                    (*value)->type_name()));
         }
         if (!command.more_keys) command.more_keys = std::make_unique<std::vector<Bytes>>();
         add_copy_keys(*value, *command.more_keys);

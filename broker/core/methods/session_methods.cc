@@ -44,14 +44,15 @@ void SessionMethods::perform(LaneIndex lane, OpenVhost& command) {
     const auto refuse = [&](ReplyCode code, Bytes text) {
         // Commands that follow this one have no virtual host to run in.
         session->closing = true;
-        core_.effects(lane).push_back(SessionFailed{
-            session->id,
-            AmqpError{
-                code,
-                std::move(text),
-                amqp::ConnectionOpen::kClassId,
-                amqp::ConnectionOpen::kMethodId,
-                true}});
+        core_.effects(lane).push_back(
+            SessionFailed{
+                session->id,
+                AmqpError{
+                    code,
+                    std::move(text),
+                    amqp::ConnectionOpen::kClassId,
+                    amqp::ConnectionOpen::kMethodId,
+                    true}});
     };
     VirtualHost* const vhost = core_.topology.find_vhost(request.vhost);
     if (!vhost) {

@@ -36,9 +36,8 @@ std::vector<ClaimedMessage> RemoteUnacked::claims() const {
     std::vector<ClaimedMessage> out;
     out.reserve(settled_.size() + open_.count());
     for (const Settled& one : settled_) out.push_back(one.message);
-    open_.for_each([&](const Unacked& one) {
-        out.push_back({one.index, one.entry.seq, ClaimState::held});
-    });
+    open_.for_each(
+        [&](const Unacked& one) { out.push_back({one.index, one.entry.seq, ClaimState::held}); });
     std::ranges::sort(out, {}, &ClaimedMessage::index);
     return out;
 }

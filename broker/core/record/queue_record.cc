@@ -109,8 +109,9 @@ void QueueRecord::apply(Lsn lsn, const storage::CountsEntry& entry) {
             counts_[entry.seq] = counts;
         else if (LeaseRecord::is_part(entry.seq) && lives(LeaseRecord::message_of(entry.seq)))
             leases_.apply(counts);
-        else if (const auto message = DeduplicationRecord::message_of(counts);
-                 message ? lives(*message) : DeduplicationRecord::is_part(entry.seq))
+        else if (
+            const auto message = DeduplicationRecord::message_of(counts);
+            message ? lives(*message) : DeduplicationRecord::is_part(entry.seq))
             deduplication_.apply(counts);
         if (!StreamRecord::is_part(entry.seq)) return;
         change_stream().apply(counts);

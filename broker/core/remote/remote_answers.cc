@@ -94,14 +94,15 @@ Result<void> RemoteAnswers::handle(RemoteNode& peer, Deliver& item) {
     stub->outstanding += bytes;
     session.delivery_credit.take(bytes);
     core_.effects(session.lane)
-        .emplace_back(Deliver{
-            session.id,
-            channel->id,
-            item.redelivered,
-            item.no_ack,
-            item.slot,
-            item.index,
-            std::move(item.message)});
+        .emplace_back(
+            Deliver{
+                session.id,
+                channel->id,
+                item.redelivered,
+                item.no_ack,
+                item.slot,
+                item.index,
+                std::move(item.message)});
     return {};
 }
 

@@ -105,8 +105,9 @@ Result<void> LogSalvage::replay_group(Lsn lsn, const storage::GroupEntry& group)
     for (cluster::LogItem& item : *items) {
         if (auto* const entries = std::get_if<cluster::EntriesItem>(&item))
             add_entries(lsn, shard, std::move(*entries));
-        else if (const auto* const cut = std::get_if<cluster::SnapshotItem>(&item);
-                 cut != nullptr && cut->replaces_log)
+        else if (
+            const auto* const cut = std::get_if<cluster::SnapshotItem>(&item);
+            cut != nullptr && cut->replaces_log)
             install(shard, cut->snapshot);
     }
     return {};

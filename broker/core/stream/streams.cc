@@ -119,8 +119,15 @@ void Streams::run(Queue& queue) {
         count_job(core_, session, *message);
         const MessagePtr traced = core_.any_traced ? message : MessagePtr();
         core_.effects(session.lane)
-            .emplace_back(Deliver{
-                session.id, channel.id, false, false, consumer.slot, index, std::move(message)});
+            .emplace_back(
+                Deliver{
+                    session.id,
+                    channel.id,
+                    false,
+                    false,
+                    consumer.slot,
+                    index,
+                    std::move(message)});
         if (traced) listener_.on_delivered(channel, queue, *traced, false);
     }
 }

@@ -84,10 +84,11 @@ void append_defaults_of(
     for (const auto& [name, user] : defaults.users) {
         if (!pattern_matches(user.vhost_pattern, vhost)) continue;
         if (!topology.find_user(name) && users.insert(name).second)
-            out.emplace_back(PutUser{
-                name,
-                hash_password(user.password, random.bytes(kDefaultUserSaltBytes)),
-                user.tags});
+            out.emplace_back(
+                PutUser{
+                    name,
+                    hash_password(user.password, random.bytes(kDefaultUserSaltBytes)),
+                    user.tags});
         out.emplace_back(PutPermissions{name, vhost, user.configure, user.write, user.read});
     }
 }
@@ -98,10 +99,11 @@ amqp::AmqpResult<void> check_new_queue(
     const Topology& topology, const ResourceLimits& limits, ByteView name, QueueType type) {
     const bool enabled[] = {limits.classic_queues, limits.quorum_queues, limits.streams};
     if (!enabled[static_cast<std::size_t>(type)])
-        return forbidden_by_configuration(fmt::format(
-            "cannot declare queue '{}': queue type '{}' is not enabled on this node",
-            name,
-            queue_type_name(type)));
+        return forbidden_by_configuration(
+            fmt::format(
+                "cannot declare queue '{}': queue type '{}' is not enabled on this node",
+                name,
+                queue_type_name(type)));
     if (limits.queues && count_all_queues(topology) >= *limits.queues)
         return forbidden_by_configuration(queue_limit_text(name, *limits.queues));
     return {};
@@ -111,10 +113,11 @@ amqp::AmqpResult<void> check_new_exchange(
     const Topology& topology, const ResourceLimits& limits, ByteView vhost, ByteView name,
     ByteView type) {
     if (!limits.local_random_exchanges && type == "x-local-random")
-        return forbidden_by_configuration(fmt::format(
-            "cannot declare exchange '{}': exchange type '{}' is not enabled on this node",
-            name,
-            type));
+        return forbidden_by_configuration(
+            fmt::format(
+                "cannot declare exchange '{}': exchange type '{}' is not enabled on this node",
+                name,
+                type));
     if (limits.exchanges && count_all_exchanges(topology) >= *limits.exchanges)
         return forbidden_by_configuration(exchange_limit_text(vhost, name, *limits.exchanges));
     return {};

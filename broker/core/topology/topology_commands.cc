@@ -36,14 +36,15 @@ std::vector<MetadataCommand> Topology::commands(bool all) const {
         append_definitions(vhost_name, out);
         for (const auto& [name, exchange] : vhost->exchanges()) {
             if (exchange->predeclared || !(exchange->durable || all)) continue;
-            out.push_back(PutExchange{
-                vhost_name,
-                name,
-                exchange->type_name(),
-                exchange->durable,
-                exchange->auto_delete,
-                exchange->internal,
-                exchange->arguments});
+            out.push_back(
+                PutExchange{
+                    vhost_name,
+                    name,
+                    exchange->type_name(),
+                    exchange->durable,
+                    exchange->auto_delete,
+                    exchange->internal,
+                    exchange->arguments});
             for (const auto& queue : exchange->delay_queues)
                 out.push_back(PutDelayQueue{vhost_name, name, queue->uid, queue->home});
         }
@@ -54,13 +55,14 @@ std::vector<MetadataCommand> Topology::commands(bool all) const {
         for (const auto& [name, exchange] : vhost->exchanges()) {
             for (const auto& [key, destination] : exchange->bindings()) {
                 if (!all && !binding_is_durable(*exchange, destination)) continue;
-                out.push_back(PutBinding{
-                    vhost_name,
-                    name,
-                    key.to_queue,
-                    key.destination,
-                    key.routing_key,
-                    *amqp::Table::decode(key.arguments)});
+                out.push_back(
+                    PutBinding{
+                        vhost_name,
+                        name,
+                        key.to_queue,
+                        key.destination,
+                        key.routing_key,
+                        *amqp::Table::decode(key.arguments)});
             }
         }
     }

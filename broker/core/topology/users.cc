@@ -124,18 +124,24 @@ void Users::append_commands(std::vector<MetadataCommand>& out) const {
     for (const auto& [name, user] : users_) {
         out.push_back(PutUser{name, user.password_hash, user.tags});
         for (const auto& [vhost, permissions] : user.permissions) {
-            out.push_back(PutPermissions{
-                name,
-                vhost,
-                permissions.configure.source(),
-                permissions.write.source(),
-                permissions.read.source()});
+            out.push_back(
+                PutPermissions{
+                    name,
+                    vhost,
+                    permissions.configure.source(),
+                    permissions.write.source(),
+                    permissions.read.source()});
         }
         if (!user.limits.empty()) out.push_back(PutLimits{true, user.name, user.limits});
         for (const auto& [vhost, exchanges] : user.topic_permissions) {
             for (const auto& [exchange, permissions] : exchanges) {
-                out.push_back(PutTopicPermissions{
-                    user.name, vhost, exchange, permissions.write_source, permissions.read_source});
+                out.push_back(
+                    PutTopicPermissions{
+                        user.name,
+                        vhost,
+                        exchange,
+                        permissions.write_source,
+                        permissions.read_source});
             }
         }
     }

@@ -28,7 +28,8 @@ public:
     OwnedString(std::string text) : std::string(std::move(text)) {}
     OwnedString(std::string_view text) : std::string(text) {}
     template <class Byte, std::size_t Size>
-    requires(sizeof(Byte) == 1) OwnedString(std::span<Byte, Size> bytes)
+        requires(sizeof(Byte) == 1)
+    OwnedString(std::span<Byte, Size> bytes)
         : std::string(reinterpret_cast<const char*>(bytes.data()), bytes.size()) {}
 };
 
@@ -92,8 +93,9 @@ public:
         : Value(std::chrono::ceil<std::chrono::milliseconds>(time).count()) {}
     template <class Duration>
     Value(std::chrono::sys_time<Duration> time)
-        : Value(Timestamp{static_cast<std::uint64_t>(
-              std::chrono::floor<std::chrono::seconds>(time).time_since_epoch().count())}) {}
+        : Value(
+              Timestamp{static_cast<std::uint64_t>(
+                  std::chrono::floor<std::chrono::seconds>(time).time_since_epoch().count())}) {}
     Value(Decimal value) : content_(value) {}
     Value(Array value) : content_(std::move(value)) {}
     Value(Table value) : content_(std::move(value)) {}

@@ -91,7 +91,9 @@ class [[nodiscard]] Result : public std::expected<T, Error> {
     using Base = std::expected<T, Error>;
 
 public:
-    Result() requires(std::is_void_v<T>) = default;
+    Result()
+        requires(std::is_void_v<T>)
+    = default;
     Result(std::conditional_t<std::is_void_v<T>, detail::NoValue&, T> value)
         : Base(std::in_place, std::move(value)) {}
     Result(Error error) : Base(std::unexpect, std::move(error)) {}
@@ -162,7 +164,7 @@ struct std::formatter<leveret::Error> : std::formatter<std::string_view> {
 
 /// Prints the value, "ok" for a Result<void>, or "error: " and the error.
 template <class T>
-requires std::is_void_v<T> || std::formattable<T, char>
+    requires std::is_void_v<T> || std::formattable<T, char>
 struct std::formatter<leveret::Result<T>> : std::formatter<std::string_view> {
     auto format(const leveret::Result<T>& result, auto& context) const {
         std::string text = result ? "ok" : "error: " + result.error().message;

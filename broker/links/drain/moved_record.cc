@@ -42,7 +42,7 @@ Result<MovedRecord> MovedRecord::open(const std::filesystem::path& file, ByteVie
             "another drain from the same broker is running; wait for it, or stop it"};
     }
     // Root may run the drain, and the broker's own user the next one.
-    struct stat directory {};
+    struct stat directory{};
     if (::stat(file.parent_path().c_str(), &directory) == 0 && ::geteuid() == 0 &&
         ::fchown(descriptor.get(), directory.st_uid, directory.st_gid) != 0)
         return record_error(file);

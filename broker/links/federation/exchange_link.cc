@@ -275,12 +275,13 @@ private:
                 forward_binding(target_, peer_, suffix_, amqp::TableView(binding.second));
             if (!arguments) continue;
             const bool ends_batch = (methods.size() + 1) % kBindingsPerBatch == 0;
-            methods.emplace_back(Change{
-                .destination = internal_name(suffix_),
-                .source = declare_.exchange,
-                .routing_key = binding.first,
-                .no_wait = target_.upstream->bind_nowait || !ends_batch,
-                .arguments = std::move(*arguments)});
+            methods.emplace_back(
+                Change{
+                    .destination = internal_name(suffix_),
+                    .source = declare_.exchange,
+                    .routing_key = binding.first,
+                    .no_wait = target_.upstream->bind_nowait || !ends_batch,
+                    .arguments = std::move(*arguments)});
         }
     }
 

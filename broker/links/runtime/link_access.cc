@@ -91,10 +91,12 @@ void prepare_uris(
         if (!author) continue;
         // A set can direct its upstream, with that upstream's password, to any queue or exchange.
         if (!first || !first->is_same_user(*author))
-            fail(fmt::format(
-                "a link has its author's rights, so a set of user '{}' may list only that user's "
-                "upstreams",
-                author->user));
+            fail(
+                fmt::format(
+                    "a link has its author's rights, so a set of user '{}' may list only that "
+                    "user's "
+                    "upstreams",
+                    author->user));
         for (LinkUri& uri : uris) fail(limit_to_author(planning, *author, uri));
     }
     // The link restarts when its rights change.

@@ -52,8 +52,12 @@ Bytes encode_link_progress(const LinkProgress& progress) {
     if (progress.stream_uid != 0) fields["stream_uid"] = progress.stream_uid;
     boost::json::array queues;
     for (const OwnQueue& one : progress.queues)
-        queues.emplace_back(boost::json::object{
-            {"name", one.name}, {"uri", one.uri}, {"exchange", one.exchange}, {"key", one.key}});
+        queues.emplace_back(
+            boost::json::object{
+                {"name", one.name},
+                {"uri", one.uri},
+                {"exchange", one.exchange},
+                {"key", one.key}});
     if (!queues.empty()) fields["queues"] = std::move(queues);
     return boost::json::serialize(fields);
 }

@@ -319,8 +319,9 @@ private:
             const LinkProgress old = stored_progress(topology(), plan->id);
             const bool differs = progress != old && !(progress.is_empty() && old.is_empty());
             if (saves ? differs : progress.queues != old.queues)
-                commands.emplace_back(PutGlobalParameter{
-                    record_of(LinkRecord::progress, plan->id), encode_link_progress(progress)});
+                commands.emplace_back(
+                    PutGlobalParameter{
+                        record_of(LinkRecord::progress, plan->id), encode_link_progress(progress)});
         }
     }
 
@@ -414,9 +415,10 @@ void LinkSupervisor::restart(const LinkId& id, std::function<void(AdminReply)> d
     for (const VhostParameter& parameter : plan->parameters)
         change.commands.emplace_back(start_command(parameter));
     const Bytes count = stored(state_->topology(), LinkRecord::restart, id);
-    change.commands.emplace_back(PutGlobalParameter{
-        record_of(LinkRecord::restart, id),
-        std::to_string(parse_number<std::uint64_t>(count).value_or(0) + 1)});
+    change.commands.emplace_back(
+        PutGlobalParameter{
+            record_of(LinkRecord::restart, id),
+            std::to_string(parse_number<std::uint64_t>(count).value_or(0) + 1)});
     state_->parts.thread.administer(std::move(change), std::move(done));
 }
 

@@ -31,13 +31,14 @@ void ParameterReader::refuse_value(ByteView key, ByteView expected) {
     const std::string text = value ? json::serialize(*value) : "missing";
     // A misplaced URI would show its password.
     const bool may_be_secret = text.find("://") != std::string::npos;
-    refuse(fmt::format(
-        "{} should be {}, actually was {}",
-        key,
-        expected,
-        may_be_secret                 ? "a URI"
-        : value && value->is_string() ? "<<" + text + ">>"
-                                      : text));
+    refuse(
+        fmt::format(
+            "{} should be {}, actually was {}",
+            key,
+            expected,
+            may_be_secret                 ? "a URI"
+            : value && value->is_string() ? "<<" + text + ">>"
+                                          : text));
 }
 
 void ParameterReader::on_wrong(ByteView key, json::kind expected, std::uint64_t max) {
@@ -119,10 +120,11 @@ ParameterCheck ParameterReader::finish() {
     for (const auto& field : *object_) {
         if (known_.contains(ByteView(field.key()))) continue;
         // Only numbers are quoted, because a misspelt key may hold a password.
-        unknown.push_back(fmt::format(
-            "{{<<\"{}\">>,{}}}",
-            ByteView(field.key()),
-            field.value().is_number() ? json::serialize(field.value()) : "..."));
+        unknown.push_back(
+            fmt::format(
+                "{{<<\"{}\">>,{}}}",
+                ByteView(field.key()),
+                field.value().is_number() ? json::serialize(field.value()) : "..."));
     }
     if (!unknown.empty())
         refuse(fmt::format("Unrecognised terms [{}] in {}", fmt::join(unknown, ","), name_));

@@ -286,8 +286,9 @@ void OwnQueues::delete_all(const Bytes& connection_name, const std::function<voi
         const auto on_open = [this, index = deleting_.size(), on_end] {
             delete_from(*deleting_[index], 0, on_end);
         };
-        deleting_.push_back(std::make_unique<AmqpEndpoint>(
-            context_.endpoints, uri, connection_name, AmqpEndpoint::Events{on_open, on_end}));
+        deleting_.push_back(
+            std::make_unique<AmqpEndpoint>(
+                context_.endpoints, uri, connection_name, AmqpEndpoint::Events{on_open, on_end}));
     }
 }
 

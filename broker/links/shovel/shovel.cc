@@ -213,11 +213,13 @@ private:
 
     void rewind(ByteView cause) {
         if (transfer().progress().offset > 0)
-            context_.warn(fmt::format(
-                "the stream '{}' {}; the shovel continues with its oldest message, and may repeat "
-                "messages",
-                settings_.source.queue.value_or(""),
-                cause));
+            context_.warn(
+                fmt::format(
+                    "the stream '{}' {}; the shovel continues with its oldest message, and may "
+                    "repeat "
+                    "messages",
+                    settings_.source.queue.value_or(""),
+                    cause));
         transfer().rewind();
     }
 
@@ -254,10 +256,12 @@ private:
         const std::int64_t offset = mark ? mark->offset : progress.offset.value_or(0) - 1;
         reader_->find(offset, [this, mark, offset, done](std::optional<StreamMark> found) {
             if (!found || (mark && found != mark))
-                rewind(fmt::format(
-                    "lacks the message that was read at offset {}, so it was replaced, restored "
-                    "or cut by its retention",
-                    offset));
+                rewind(
+                    fmt::format(
+                        "lacks the message that was read at offset {}, so it was replaced, "
+                        "restored "
+                        "or cut by its retention",
+                        offset));
             done();
         });
     }

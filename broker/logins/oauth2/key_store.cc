@@ -123,8 +123,10 @@ void KeyStore::get(const std::string& url, std::function<void(Result<Bytes>)> do
 
 void KeyStore::on_discovery(Result<Bytes> body) {
     const auto fail = [this](std::string_view why) {
-        finish_fetch(Error{
-            ErrorKind::io, fmt::format("{}: {}", without_passwords(provider_.discovery_url), why)});
+        finish_fetch(
+            Error{
+                ErrorKind::io,
+                fmt::format("{}: {}", without_passwords(provider_.discovery_url), why)});
     };
     if (body.has_error()) return fail(body.error().message);
     const auto document = parse_json_object(*body);

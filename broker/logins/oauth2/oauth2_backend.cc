@@ -20,9 +20,10 @@ KeyStore::Fetch fetcher_for(
         request.tls.verify_peer = request.tls.verify_host = provider.verifies_peer;
         context.web().send(std::move(request), [done = std::move(done)](WebAnswer answer) {
             if (answer.error.empty() && answer.status == 200) return done(std::move(answer.body));
-            done(Error{
-                ErrorKind::io,
-                answer.error.empty() ? fmt::format("status {}", answer.status) : answer.error});
+            done(
+                Error{
+                    ErrorKind::io,
+                    answer.error.empty() ? fmt::format("status {}", answer.status) : answer.error});
         });
     };
 }

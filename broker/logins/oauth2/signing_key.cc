@@ -255,8 +255,9 @@ Result<SigningKey> SigningKey::make(
     if (key && EVP_PKEY_is_a(key.get(), "RSA") == 1) {
         const int bits = EVP_PKEY_get_bits(key.get());
         if (bits < kRsaBitsMin || bits > kRsaBitsMax)
-            return unusable_key(fmt::format(
-                "the RSA key has {} bits, expected {} to {}", bits, kRsaBitsMin, kRsaBitsMax));
+            return unusable_key(
+                fmt::format(
+                    "the RSA key has {} bits, expected {} to {}", bits, kRsaBitsMin, kRsaBitsMax));
     }
     SigningKey out;
     for (const SignatureAlgorithm& one : kSignatureAlgorithms) {

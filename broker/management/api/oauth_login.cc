@@ -179,10 +179,11 @@ OAuthLogin oauth_login_of(const LoginConfig& config) {
     keys.report_unread(out.warnings);
     if (servers.empty()) return out;
     out.sources = std::move(sources);
-    out.json = json::serialize(json::object{
-        {"oauth_enabled", true},
-        {"oauth_disable_basic_auth", hides_form},
-        {"oauth_resource_servers", std::move(servers)}});
+    out.json = json::serialize(
+        json::object{
+            {"oauth_enabled", true},
+            {"oauth_disable_basic_auth", hides_form},
+            {"oauth_resource_servers", std::move(servers)}});
     return out;
 }
 

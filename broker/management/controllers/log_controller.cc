@@ -16,8 +16,9 @@ http::Response log_response(const RecentLog::Excerpt& excerpt) {
     json::array lines;
     lines.reserve(excerpt.lines.size());
     for (const RecentLog::Line& one : excerpt.lines)
-        lines.push_back(json::object{
-            {"time", one.position / 1000}, {"level", name_of(one.level)}, {"text", one.text}});
+        lines.push_back(
+            json::object{
+                {"time", one.position / 1000}, {"level", name_of(one.level)}, {"text", one.text}});
     json::object out{
         {"lines", std::move(lines)}, {"position", excerpt.end}, {"gap", excerpt.has_gap}};
     return json_response(200, std::move(out));

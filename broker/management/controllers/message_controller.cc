@@ -71,12 +71,13 @@ const QueueEntry* queue_here(
                               has_purpose(queue->arguments, kEventsPurpose) &&
                               !call->api.core.features().events_for_all_readers;
     if (hides_events || !call->may(*call->find_vhost(), right, queue->name)) {
-        call->refuse(fmt::format(
-            "access to {} '{}' in vhost '{}' refused for user '{}'",
-            holder == Holder::queue ? "queue" : "exchange",
-            queue->name,
-            call->vhost,
-            call->visitor.name));
+        call->refuse(
+            fmt::format(
+                "access to {} '{}' in vhost '{}' refused for user '{}'",
+                holder == Holder::queue ? "queue" : "exchange",
+                queue->name,
+                call->vhost,
+                call->visitor.name));
         return nullptr;
     }
     // An exclusive queue belongs to one AMQP connection, so the reply is that of /get.
@@ -260,9 +261,10 @@ bool check_move_fields(const CallPtr& call) {
         if (std::ranges::contains(kKnown, std::string_view(key)) ||
             (is_of_peek && (selects_nothing || call->body.contains("positions"))))
             continue;
-        call->bad_request(fmt::format(
-            "a move cannot {}; select the messages by their positions",
-            key == "search" ? "search" : fmt::format("use '{}'", std::string_view(key))));
+        call->bad_request(
+            fmt::format(
+                "a move cannot {}; select the messages by their positions",
+                key == "search" ? "search" : fmt::format("use '{}'", std::string_view(key))));
         return false;
     }
     return true;

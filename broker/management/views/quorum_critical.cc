@@ -18,8 +18,9 @@ boost::json::object describe_queue(const QueueEntry& queue) {
     return {
         {"name", json_text(queue.name)},
         {"readable_name",
-         json_text(fmt::format(
-             "{} '{}' in vhost '{}'", delays ? "exchange" : "queue", queue.name, vhost))},
+         json_text(
+             fmt::format(
+                 "{} '{}' in vhost '{}'", delays ? "exchange" : "queue", queue.name, vhost))},
         {"type", delays ? kDelayedMessageType : type},
         {"virtual_host", json_text(vhost)}};
 }
@@ -60,11 +61,12 @@ boost::json::array replica_summary(const Topology& topology) {
     }
     boost::json::array out;
     for (const auto& [state, queues] : counts)
-        out.push_back(boost::json::object{
-            {"queues", queues},
-            {"has_leader", std::get<0>(state)},
-            {"online", std::get<1>(state)},
-            {"replicas", std::get<2>(state)}});
+        out.push_back(
+            boost::json::object{
+                {"queues", queues},
+                {"has_leader", std::get<0>(state)},
+                {"online", std::get<1>(state)},
+                {"replicas", std::get<2>(state)}});
     return out;
 }
 

@@ -45,8 +45,6 @@ inline const ChannelState* find_row(const Core& core, const ChannelRef& ref) {
 
 /// Holds for the types of rows that can be very numerous, and are therefore read in pages.
 template <class Row>
-concept FoundAgain = requires(const Row& row) {
-    row_ref(row);
-};
+concept FoundAgain = requires(const Row& row) { row_ref(row); };
 
 }  // namespace lvt::broker

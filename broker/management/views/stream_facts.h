@@ -17,10 +17,11 @@ inline boost::json::array stored_offsets(const StreamLog& log) {
     boost::json::array out;
     for (const auto& [name, offset] : log.record().offsets()) {
         const std::uint64_t start = std::clamp(offset, log.first_offset(), log.next_offset());
-        out.push_back(boost::json::object{
-            {"name", json_text(name)},
-            {"offset", offset},
-            {"offset_lag", log.next_offset() - start}});
+        out.push_back(
+            boost::json::object{
+                {"name", json_text(name)},
+                {"offset", offset},
+                {"offset_lag", log.next_offset() - start}});
     }
     return out;
 }

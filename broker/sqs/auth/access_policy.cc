@@ -280,12 +280,13 @@ ApiResult<Bytes> with_statement(ByteView policy, const AddPermission& statement,
     const auto one_or_all = [](const json::array& list) {
         return list.size() == 1 ? list.front() : json::value(list);
     };
-    statements.push_back(json::object{
-        {"Sid", statement.label},
-        {"Effect", "Allow"},
-        {"Principal", json::object{{"AWS", one_or_all(accounts)}}},
-        {"Action", one_or_all(actions)},
-        {"Resource", arn}});
+    statements.push_back(
+        json::object{
+            {"Sid", statement.label},
+            {"Effect", "Allow"},
+            {"Principal", json::object{{"AWS", one_or_all(accounts)}}},
+            {"Action", one_or_all(actions)},
+            {"Resource", arn}});
     Bytes text = json::serialize(whole);
     // A form can carry any bytes, with which the stored policy could not be read again.
     if (!parsed_policy(text).is_object())

@@ -18,8 +18,9 @@ std::size_t SendEntry::bytes() const {
 }
 
 Bytes task_handle_of(const CancelMessageMoveTask& task) {
-    return base64_encoded(boost::json::serialize(
-        boost::json::object{{"taskId", task.task_id}, {"sourceArn", task.source_arn}}));
+    return base64_encoded(
+        boost::json::serialize(
+            boost::json::object{{"taskId", task.task_id}, {"sourceArn", task.source_arn}}));
 }
 
 std::optional<CancelMessageMoveTask> read_task_handle(ByteView handle) {

@@ -45,12 +45,13 @@ static_assert(std::size(kErrorNames) == static_cast<std::size_t>(kLastErrorCode)
 }  // namespace
 
 void throw_exception_from_error(const ApiError& error, const boost::source_location& location) {
-    throw AssertionFailure(fmt::format(
-        "{}:{}: no value but {}: {}",
-        location.file_name(),
-        location.line(),
-        name_of(error.code).type,
-        error.message));
+    throw AssertionFailure(
+        fmt::format(
+            "{}:{}: no value but {}: {}",
+            location.file_name(),
+            location.line(),
+            name_of(error.code).type,
+            error.message));
 }
 
 ApiError no_such_queue() {

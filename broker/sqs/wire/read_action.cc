@@ -212,10 +212,11 @@ ApiResult<Action> read_create(Fields& fields, const json::object&) {
 
 ApiResult<Action> read_move(Fields& fields, const json::object&) {
     constexpr std::int64_t rate_max = 500;
-    return Action(StartMessageMoveTask{
-        fields.required_text("SourceArn"),
-        fields.text("DestinationArn"),
-        fields.number("MaxNumberOfMessagesPerSecond", 1, rate_max)});
+    return Action(
+        StartMessageMoveTask{
+            fields.required_text("SourceArn"),
+            fields.text("DestinationArn"),
+            fields.number("MaxNumberOfMessagesPerSecond", 1, rate_max)});
 }
 
 ApiResult<Action> read_moves(Fields& fields, const json::object&) {
@@ -273,10 +274,11 @@ constexpr Reader kReaders[] = {
      }},
     {"ListQueues",
      [](Fields& fields, const json::object&) -> ApiResult<Action> {
-         return Action(ListQueues{
-             fields.text("QueueNamePrefix"),
-             fields.number("MaxResults", 1, kResultsMax),
-             fields.text("NextToken")});
+         return Action(
+             ListQueues{
+                 fields.text("QueueNamePrefix"),
+                 fields.number("MaxResults", 1, kResultsMax),
+                 fields.text("NextToken")});
      }},
     {"TagQueue",
      [](Fields& fields, const json::object&) -> ApiResult<Action> {
@@ -292,10 +294,11 @@ constexpr Reader kReaders[] = {
      }},
     {"ListDeadLetterSourceQueues",
      [](Fields& fields, const json::object&) -> ApiResult<Action> {
-         return Action(ListDeadLetterSourceQueues{
-             queue_field(fields),
-             fields.number("MaxResults", 1, kResultsMax),
-             fields.text("NextToken")});
+         return Action(
+             ListDeadLetterSourceQueues{
+                 queue_field(fields),
+                 fields.number("MaxResults", 1, kResultsMax),
+                 fields.text("NextToken")});
      }},
     {"StartMessageMoveTask", read_move},
     {"ListMessageMoveTasks", read_moves},
@@ -308,11 +311,12 @@ constexpr Reader kReaders[] = {
      }},
     {"AddPermission",
      [](Fields& fields, const json::object&) -> ApiResult<Action> {
-         return Action(AddPermission{
-             queue_field(fields),
-             fields.required_text("Label"),
-             fields.texts("AWSAccountIds"),
-             fields.texts("Actions")});
+         return Action(
+             AddPermission{
+                 queue_field(fields),
+                 fields.required_text("Label"),
+                 fields.texts("AWSAccountIds"),
+                 fields.texts("Actions")});
      }},
     {"RemovePermission",
      [](Fields& fields, const json::object&) -> ApiResult<Action> {

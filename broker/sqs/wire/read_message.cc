@@ -28,12 +28,13 @@ ApiError invalid_value(std::string message) {
 }
 
 ApiError invalid_name(ByteView value, const char* parameter) {
-    return invalid_value(fmt::format(
-        "Value {} for parameter {} is invalid. Reason: {} can only include alphanumeric and "
-        "punctuation characters. 1 to 128 in length.",
-        value,
-        parameter,
-        parameter));
+    return invalid_value(
+        fmt::format(
+            "Value {} for parameter {} is invalid. Reason: {} can only include alphanumeric and "
+            "punctuation characters. 1 to 128 in length.",
+            value,
+            parameter,
+            parameter));
 }
 
 bool is_attribute_name(ByteView name) {
@@ -111,10 +112,11 @@ ApiResult<MessageAttribute> read_attribute(ByteView name, const json::value& val
     }
     if (fields.fault()) return *fields.fault();
     if (out.value.empty())
-        return invalid_value(fmt::format(
-            "Message (user) attribute '{}' must contain a non-empty value of type '{}'.",
-            name,
-            out.type.substr(0, out.type.find('.'))));
+        return invalid_value(
+            fmt::format(
+                "Message (user) attribute '{}' must contain a non-empty value of type '{}'.",
+                name,
+                out.type.substr(0, out.type.find('.'))));
     if (!out.is_binary() && !is_message_text(out.value))
         return invalid("has characters that are not allowed");
     if (out.type.starts_with("Number") && !is_number(out.value))
@@ -128,10 +130,11 @@ ApiResult<std::vector<MessageAttribute>> read_attributes(const json::object* val
     std::vector<MessageAttribute> out;
     if (!values) return out;
     if (values->size() > kBatchMax)
-        return invalid_value(fmt::format(
-            "Number of message attributes [{}] exceeds the allowed maximum [{}].",
-            values->size(),
-            kBatchMax));
+        return invalid_value(
+            fmt::format(
+                "Number of message attributes [{}] exceeds the allowed maximum [{}].",
+                values->size(),
+                kBatchMax));
     for (const auto& [name, value] : *values) {
         auto one = read_attribute(name, value);
         if (one.has_error()) return one.error();
@@ -160,9 +163,11 @@ std::optional<ApiError> fault_of(const SendEntry& entry, ByteView queue) {
             "Invalid characters found. Valid unicode characters are #x9 | #xA | #xD | #x20 to "
             "#xD7FF | #xE000 to #xFFFD | #x10000 to #x10FFFF"};
     if (entry.bytes() > kMessageBytesMax)
-        return invalid_value(fmt::format(
-            "One or more parameters are invalid. Reason: Message must be shorter than {} bytes.",
-            kMessageBytesMax));
+        return invalid_value(
+            fmt::format(
+                "One or more parameters are invalid. Reason: Message must be shorter than {} "
+                "bytes.",
+                kMessageBytesMax));
     if (auto fault = fault_of_name(entry.group_id, "MessageGroupId")) return fault;
     if (auto fault = fault_of_name(entry.deduplication_id, "MessageDeduplicationId")) return fault;
     return fault_for_kind(entry, queue);
@@ -191,11 +196,13 @@ ApiError missing_group_id() {
 }
 
 ApiError not_of_this_kind(ByteView value, const char* parameter) {
-    return invalid_value(fmt::format(
-        "Value {} for parameter {} is invalid. Reason: The request include parameter that is not "
-        "valid for this queue type.",
-        value,
-        parameter));
+    return invalid_value(
+        fmt::format(
+            "Value {} for parameter {} is invalid. Reason: The request include parameter that is "
+            "not "
+            "valid for this queue type.",
+            value,
+            parameter));
 }
 
 bool is_message_text(ByteView text) {

@@ -101,9 +101,10 @@ void add_trace_header(const http::Request& request, ApiResult<Action>& action) {
 }
 
 std::string json_error(const ApiError& error) {
-    return json::serialize(json::object{
-        {"__type", fmt::format("com.amazonaws.sqs#{}", name_of(error.code).type)},
-        {"message", error.message}});
+    return json::serialize(
+        json::object{
+            {"__type", fmt::format("com.amazonaws.sqs#{}", name_of(error.code).type)},
+            {"message", error.message}});
 }
 
 http::Response response_of(Protocol protocol, std::string body, ByteView request_id) {

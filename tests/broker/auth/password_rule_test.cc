@@ -20,9 +20,10 @@ TEST(PasswordRule, WantsToBeFoundByAPattern) {
     const PasswordRule rule = PasswordRule::make({.pattern = "[0-9]"}).value();
     EXPECT_NE(rule.fault_of("letters"), "");
     EXPECT_EQ(rule.fault_of("letters1"), "");
-    EXPECT_TRUE(PasswordRule::make({.pattern = "("})
-                    .error()
-                    .message.starts_with("credential_validator.regexp: "));
+    EXPECT_TRUE(
+        PasswordRule::make({.pattern = "("})
+            .error()
+            .message.starts_with("credential_validator.regexp: "));
 }
 
 }  // namespace

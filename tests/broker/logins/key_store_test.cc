@@ -25,10 +25,11 @@ protected:
         done(std::move(body));
     }
     void publish(ByteView id) {
-        reply(fmt::format(
-            R"({{"keys":[{{"kid":"{}","kty":"OKP","crv":"Ed25519","x":"{}"}}]}})",
-            id,
-            Bytes(43, 'A')));
+        reply(
+            fmt::format(
+                R"({{"keys":[{{"kid":"{}","kty":"OKP","crv":"Ed25519","x":"{}"}}]}})",
+                id,
+                Bytes(43, 'A')));
     }
 
     ManualClock clock_;

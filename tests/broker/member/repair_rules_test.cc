@@ -44,7 +44,7 @@ TEST_F(RepairRules, AnEmptyShardWithoutAMajorityHoldsUpNothing) {
 
 TEST_F(RepairRules, OldReplicasGoFirstOnlyIfTwoIntactOnesRun) {
     EXPECT_TRUE(is_held_by_others(view));
-    for (bool ToldFacts::*const trouble : {&ToldFacts::is_damaged, &ToldFacts::is_copying}) {
+    for (bool ToldFacts::* const trouble : {&ToldFacts::is_damaged, &ToldFacts::is_copying}) {
         ToldFacts facts;
         facts.*trouble = true;
         view.peers[1].facts = facts;

@@ -19,12 +19,13 @@ public:
 
     Registries() {
         for (LaneIndex node = 0; node < kNodes; ++node) {
-            nodes.emplace_back(ClientRegistry::Hooks{
-                [this](const ClientAddress& client) { admitted.insert(client.session.slot); },
-                [this](const ClientAddress& client) { evicted.push_back(client); },
-                [this, node](NodeId to, Bytes bytes) {
-                    links[node * kNodes + to.value() - 1].push_back(std::move(bytes));
-                }});
+            nodes.emplace_back(
+                ClientRegistry::Hooks{
+                    [this](const ClientAddress& client) { admitted.insert(client.session.slot); },
+                    [this](const ClientAddress& client) { evicted.push_back(client); },
+                    [this, node](NodeId to, Bytes bytes) {
+                        links[node * kNodes + to.value() - 1].push_back(std::move(bytes));
+                    }});
         }
     }
 

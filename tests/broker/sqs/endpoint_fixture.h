@@ -177,8 +177,10 @@ protected:
         declare(queue, std::move(arguments));
     }
     static std::string redrive_to(const std::string& queue, int receives) {
-        return boost::json::serialize(boost::json::object{
-            {"deadLetterTargetArn", "arn:aws:sqs:r:1:" + queue}, {"maxReceiveCount", receives}});
+        return boost::json::serialize(
+            boost::json::object{
+                {"deadLetterTargetArn", "arn:aws:sqs:r:1:" + queue},
+                {"maxReceiveCount", receives}});
     }
     void set(const char* queue, const char* name, const std::string& value) {
         call("SetQueueAttributes", {{"QueueUrl", queue}, {"Attributes", {{name, value}}}});

@@ -19,9 +19,10 @@ protected:
         change(broker::PutPolicy{"/", "p", false, "^q", "all", 0, definition});
     }
     void retry_after_five_seconds() {
-        set_policy(amqp::Table()
-                       .add_string("delayed-retry-type", "all")
-                       .add_long("delayed-retry-min", 5000));
+        set_policy(
+            amqp::Table()
+                .add_string("delayed-retry-type", "all")
+                .add_long("delayed-retry-min", 5000));
     }
     void delay_sends(const char* seconds = "5") {
         cluster_.call(

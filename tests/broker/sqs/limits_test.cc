@@ -9,9 +9,10 @@ using namespace std::chrono_literals;
 class LimitsTest : public EndpointTest {
 protected:
     LimitsTest()
-        : EndpointTest(Options{
-              .in_flight_bytes_max = 100'000,
-              .deduplication_bytes_max = 3 * Deduplicator::kBytesPerId}) {
+        : EndpointTest(
+              Options{
+                  .in_flight_bytes_max = 100'000,
+                  .deduplication_bytes_max = 3 * Deduplicator::kBytesPerId}) {
         create("q");
     }
     ParsedAnswer tag(const std::string& key, const std::string& value) {

@@ -153,10 +153,11 @@ TEST_F(RouterTest, ARedriveFillsItsDestinationExactlyThroughAFailover) {
     cluster_.call(1, "CreateQueue", {{"QueueName", "dead"}});
     const json::object redrive{{"deadLetterTargetArn", dead}, {"maxReceiveCount", 1}};
     cluster_.create("work", {{"RedrivePolicy", json::serialize(redrive)}});
-    nodes.node(0).begin(broker::ChangeDefinitions{
-        {broker::PutPolicy{
-            "/", "p", false, "^q$", "all", 0, amqp::Table().add_long("max-length", 3)}},
-        {}});
+    nodes.node(0).begin(
+        broker::ChangeDefinitions{
+            {broker::PutPolicy{
+                "/", "p", false, "^q$", "all", 0, amqp::Table().add_long("max-length", 3)}},
+            {}});
     for (const char* const body : {"a", "b", "c", "d", "e"}) send(1, "dead", body);
     nodes.stall(1, 0);
     cluster_.call(
@@ -171,10 +172,11 @@ TEST_F(RouterTest, ARedriveFillsItsDestinationExactlyThroughAFailover) {
 }
 
 TEST_F(RouterTest, ARedriveCountsWhatItsDestinationHasInFlightOrPrepared) {
-    cluster_.nodes().node(0).begin(broker::ChangeDefinitions{
-        {broker::PutPolicy{
-            "/", "p", false, "^q", "all", 0, amqp::Table().add_long("max-length", 3)}},
-        {}});
+    cluster_.nodes().node(0).begin(
+        broker::ChangeDefinitions{
+            {broker::PutPolicy{
+                "/", "p", false, "^q", "all", 0, amqp::Table().add_long("max-length", 3)}},
+            {}});
     const std::string arn = "arn:aws:sqs:us-east-1:000000000000:";
     for (const std::string ending : {"", ".fifo"}) {
         const std::string queue = "q" + ending;

@@ -80,13 +80,14 @@ TEST_F(ErlangTerms, SayWhatTheirKeysSay) {
 
 TEST_F(ErlangTerms, OtherApplicationsHaveNamesOfTheirOwn) {
     EXPECT_EQ(
-        lines_of("[{rabbitmq_management, [{listener, [{port, 15672}, {ip, \"0.0.0.0\"}]}, "
-                 "{load_definitions, \"/d\"}, {rates_mode, basic}]},"
-                 " {rabbitmq_prometheus, [{tcp_config, [{port, 9419}]}]},"
-                 " {kernel, [{inet_dist_use_interface, {127,0,0,1}}, {error_logger, tty}]},"
-                 " {autocluster, [{backend, consul}, {consul_host, \"c\"}]},"
-                 " {rabbitmq_mqtt, [{tcp_listeners, [{\"127.0.0.1\", 1883}]}]},"
-                 " {lager, [{handlers, []}]}]."),
+        lines_of(
+            "[{rabbitmq_management, [{listener, [{port, 15672}, {ip, \"0.0.0.0\"}]}, "
+            "{load_definitions, \"/d\"}, {rates_mode, basic}]},"
+            " {rabbitmq_prometheus, [{tcp_config, [{port, 9419}]}]},"
+            " {kernel, [{inet_dist_use_interface, {127,0,0,1}}, {error_logger, tty}]},"
+            " {autocluster, [{backend, consul}, {consul_host, \"c\"}]},"
+            " {rabbitmq_mqtt, [{tcp_listeners, [{\"127.0.0.1\", 1883}]}]},"
+            " {lager, [{handlers, []}]}]."),
         "management.listener.port=15672\nmanagement.listener.ip=0.0.0.0\nload_definitions=/d\n"
         "management.rates_mode=basic\nprometheus.tcp.port=9419\n"
         "distribution.listener.interface=127.0.0.1\nruntime.kernel.error_logger=tty\n"

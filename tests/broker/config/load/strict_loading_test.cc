@@ -67,8 +67,7 @@ TEST_F(StrictLoading, ATypoInAnyKeyIsRefused) {
     for (const std::string_view pattern : patterns_with_effect()) {
         std::string key(pattern);
         key.insert(key.find_last_not_of("$*.") + 1, "x");
-        std::ranges::replace_if(
-            key, [](char one) { return one == '$' || one == '*'; }, '1');
+        std::ranges::replace_if(key, [](char one) { return one == '$' || one == '*'; }, '1');
         EXPECT_EQ(find_unsupported(idle_keys(), key), nullptr) << key;
     }
     for (const char* const key :

@@ -58,7 +58,7 @@ protected:
         for (int number = 0; number < kBacklog; ++number) sender.publish(1, "", "commands", "job");
         broker.run();
     }
-    int sum(int ScaleHandler::*count) const {
+    int sum(int ScaleHandler::* count) const {
         int out = 0;
         for (const ScaleHandler& handler : handlers) out += handler.*count;
         return out;

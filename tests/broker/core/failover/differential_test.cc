@@ -106,11 +106,12 @@ private:
             amqp::Properties(message.properties).headers().value_or(ByteView()));
         const auto count = headers.find("x-delivery-count");
         const auto reason = headers.find("x-first-death-reason");
-        out.lines[queue].push_back(fmt::format(
-            "{} count={} death={}",
-            message.body,
-            count ? count->integer().value_or(0) : 0,
-            reason ? reason->string().value_or("") : ""));
+        out.lines[queue].push_back(
+            fmt::format(
+                "{} count={} death={}",
+                message.body,
+                count ? count->integer().value_or(0) : 0,
+                reason ? reason->string().value_or("") : ""));
         const Bytes key = queue + " " + message.body;
         held_[key] = tag;
         if (std::holds_alternative<amqp::BasicDeliver>(message.method))

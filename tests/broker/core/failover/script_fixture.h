@@ -87,8 +87,9 @@ protected:
         pass(100);
     }
     void limit_queues(std::int64_t most) {
-        nodes.node(1).begin(ChangeDefinitions{
-            {PutLimits{false, "/", amqp::Table().add_long("max-queues", most)}}, {}});
+        nodes.node(1).begin(
+            ChangeDefinitions{
+                {PutLimits{false, "/", amqp::Table().add_long("max-queues", most)}}, {}});
         pass(100);
     }
     bool is_purged() { return entry(1, "jobs").here->order.ready() == 0; }

@@ -395,8 +395,10 @@ TEST_P(FailoverTest, NewQueuesAvoidAShardWithoutAMajority) {
     SimCluster five(options);
     const auto node = [](std::uint64_t id) { return cluster::NodeId{id}; };
     ChangeDefinitions change;
-    change.commands.emplace_back(FoundShards{
-        {{node(1001), {node(1), node(4), node(5)}}, {node(1003), {node(2), node(3), node(4)}}}});
+    change.commands.emplace_back(
+        FoundShards{
+            {{node(1001), {node(1), node(4), node(5)}},
+             {node(1003), {node(2), node(3), node(4)}}}});
     five.node(0).begin(std::move(change));
     five.advance(Milliseconds{300});
     five.crash(3);

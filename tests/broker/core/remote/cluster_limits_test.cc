@@ -8,8 +8,9 @@ namespace {
 class ClusterLimits : public RemoteQueueTest {
 protected:
     void limit(bool of_user, const Bytes& name, ShortView limit, std::int64_t value) {
-        const AdminReply reply = cluster.node(0).administer(ChangeDefinitions{
-            {PutLimits{of_user, name, amqp::Table().add_long(limit, value)}}, {}});
+        const AdminReply reply = cluster.node(0).administer(
+            ChangeDefinitions{
+                {PutLimits{of_user, name, amqp::Table().add_long(limit, value)}}, {}});
         ASSERT_EQ(reply.outcome, AdminOutcome::done);
         cluster.run();
     }

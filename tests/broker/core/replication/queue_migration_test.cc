@@ -55,7 +55,7 @@ TEST_F(QueueMigrationTest, TheSettingSelectsTheReplicatedQueues) {
     EXPECT_EQ(covered(queue("plain")), std::vector{durable});
     // A policy of mirrored queues does not apply to quorum queues; they are replicated anyway.
     EXPECT_EQ(covered(queue("mq", true)), (std::vector{quorum, policy, durable}));
-    for (bool PutQueue::*const passing : {&PutQueue::exclusive, &PutQueue::auto_delete}) {
+    for (bool PutQueue::* const passing : {&PutQueue::exclusive, &PutQueue::auto_delete}) {
         PutQueue one = queue("m");
         one.*passing = true;
         EXPECT_TRUE(covered(one).empty());

@@ -37,11 +37,12 @@ void JournalHistory::on_append(Lsn lsn, ByteView record) {
                 pool, message->body_id ? ByteView(bodies->at(message->body_id)) : message->content);
             ASSERT(decoded.has_value());
             for (const storage::Target& target : message->targets) {
-                commit.entries.emplace_back(MessagesEntry{
-                    target.queue,
-                    {target.seq, 1},
-                    (*decoded)->body().size(),
-                    (*decoded)->expires()});
+                commit.entries.emplace_back(
+                    MessagesEntry{
+                        target.queue,
+                        {target.seq, 1},
+                        (*decoded)->body().size(),
+                        (*decoded)->expires()});
             }
             commit.messages.push_back(
                 {message->targets, {Bytes((*decoded)->body()), message->header.published_at_ms}});

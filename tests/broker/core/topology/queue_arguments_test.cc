@@ -166,10 +166,11 @@ TEST(QueueArguments, ARedeclareMustBeEquivalent) {
     for (const QueueType type : {QueueType::classic, QueueType::quorum}) {
         const Bytes name = type == QueueType::quorum ? "quorum" : "classic";
         const Table plain = declaration(type, {}).arguments;
-        ASSERT_TRUE(topology
-                        .apply(PutQueue{
-                            "/", name, topology.next_queue_uid(), true, false, false, plain, {}})
-                        .has_value());
+        ASSERT_TRUE(
+            topology
+                .apply(
+                    PutQueue{"/", name, topology.next_queue_uid(), true, false, false, plain, {}})
+                .has_value());
         const QueueEntry& queue = *topology.find_vhost("/")->find_queue(name);
         EXPECT_TRUE(check_equivalent(queue, declaration(type, {}), "/").has_value());
         for (const QueueArgument& row : queue_arguments()) {

@@ -144,8 +144,7 @@ TEST_F(LinkTlsTest, LinksForOneUseFallBackToo) {
         log);
     std::uint64_t asked = 0;
     loop.post([&] { asked = a.open("127.0.0.1", b.listener->port()); });
-    run_until(
-        loop, [&] { return opened != 0; }, [] {});
+    run_until(loop, [&] { return opened != 0; }, [] {});
     EXPECT_EQ(opened, asked);
     a.close();
 }

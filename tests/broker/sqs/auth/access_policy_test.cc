@@ -102,10 +102,11 @@ TEST_F(AccessPolicyTest, PermissionsAreStatementsByTheirLabels) {
     const auto policy = boost::json::parse(attribute("q", "Policy"));
     EXPECT_EQ(
         policy.at("Statement"),
-        boost::json::parse(R"([{"Sid":"b","Effect":"Allow",)"
-                           R"("Principal":{"AWS":"arn:aws:iam::123456789012:root"},)"
-                           R"("Action":["SQS:SendMessage","SQS:ReceiveMessage"],)"
-                           R"("Resource":"arn:aws:sqs:us-east-1:000000000000:q"}])"));
+        boost::json::parse(
+            R"([{"Sid":"b","Effect":"Allow",)"
+            R"("Principal":{"AWS":"arn:aws:iam::123456789012:root"},)"
+            R"("Action":["SQS:SendMessage","SQS:ReceiveMessage"],)"
+            R"("Resource":"arn:aws:sqs:us-east-1:000000000000:q"}])"));
     const boost::json::object last{{"QueueUrl", "q"}, {"Label", "b"}};
     call("RemovePermission", last);
     EXPECT_EQ(error("RemovePermission", last), ErrorCode::invalid_parameter_value);

@@ -231,14 +231,15 @@ protected:
     }
     void publish(const char* queue, ByteView properties, ByteView body) {
         broker::CommandBatch batch;
-        batch.emplace_back(broker::Publish{
-            kSession,
-            kChannel,
-            false,
-            0,
-            broker::MessageBuilder::build(
-                pool_, {"", ShortView::asserted(queue), properties, body.size()}, body),
-            nullptr});
+        batch.emplace_back(
+            broker::Publish{
+                kSession,
+                kChannel,
+                false,
+                0,
+                broker::MessageBuilder::build(
+                    pool_, {"", ShortView::asserted(queue), properties, body.size()}, body),
+                nullptr});
         amqp(std::move(batch));
     }
     broker::MessagePtr get(const char* queue) {

@@ -52,9 +52,10 @@ ErrorCode error_of_send(const std::string& fields) {
 TEST(Request, SendMessageInJson) {
     const auto send = read<SendMessages>(json_request(
         "SendMessage",
-        send_of(R"("MessageBody":"hello","DelaySeconds":5,"MessageAttributes":{)"
-                R"("b":{"DataType":"Binary","BinaryValue":"AAE="},)"
-                R"("a":{"DataType":"String","StringValue":"x"}})")));
+        send_of(
+            R"("MessageBody":"hello","DelaySeconds":5,"MessageAttributes":{)"
+            R"("b":{"DataType":"Binary","BinaryValue":"AAE="},)"
+            R"("a":{"DataType":"String","StringValue":"x"}})")));
     EXPECT_EQ(send.queue, "orders");
     ASSERT_EQ(send.entries.size(), 1u);
     const SendEntry& entry = send.entries.front();
@@ -66,17 +67,17 @@ TEST(Request, SendMessageInJson) {
 }
 
 TEST(Request, SendMessageBatchAsAForm) {
-    const auto send = read<SendMessages>(
-        form("Action=SendMessageBatch&Version=2012-11-05"
-             "&QueueUrl=http%3A%2F%2F127.0.0.1%3A9324%2F000000000000%2Forders"
-             "&SendMessageBatchRequestEntry.1.Id=first"
-             "&SendMessageBatchRequestEntry.1.MessageBody=a+b%26c"
-             "&SendMessageBatchRequestEntry.2.Id=second"
-             "&SendMessageBatchRequestEntry.2.MessageBody=d"
-             "&SendMessageBatchRequestEntry.2.DelaySeconds=7"
-             "&SendMessageBatchRequestEntry.2.MessageAttribute.1.Name=n"
-             "&SendMessageBatchRequestEntry.2.MessageAttribute.1.Value.DataType=Number"
-             "&SendMessageBatchRequestEntry.2.MessageAttribute.1.Value.StringValue=-1.5e3"));
+    const auto send = read<SendMessages>(form(
+        "Action=SendMessageBatch&Version=2012-11-05"
+        "&QueueUrl=http%3A%2F%2F127.0.0.1%3A9324%2F000000000000%2Forders"
+        "&SendMessageBatchRequestEntry.1.Id=first"
+        "&SendMessageBatchRequestEntry.1.MessageBody=a+b%26c"
+        "&SendMessageBatchRequestEntry.2.Id=second"
+        "&SendMessageBatchRequestEntry.2.MessageBody=d"
+        "&SendMessageBatchRequestEntry.2.DelaySeconds=7"
+        "&SendMessageBatchRequestEntry.2.MessageAttribute.1.Name=n"
+        "&SendMessageBatchRequestEntry.2.MessageAttribute.1.Value.DataType=Number"
+        "&SendMessageBatchRequestEntry.2.MessageAttribute.1.Value.StringValue=-1.5e3"));
     ASSERT_EQ(send.entries.size(), 2u);
     EXPECT_EQ(send.queue, "orders");
     EXPECT_EQ(send.entries[0].body, "a b&c");
@@ -140,9 +141,9 @@ TEST(Request, AttributesAndTagsOfAQueue) {
     const auto by_json = read<CreateQueue>(json_request(
         "CreateQueue",
         R"({"QueueName":"orders","Attributes":{"VisibilityTimeout":"60"},"tags":{"team":"a"}})"));
-    const auto by_form = read<CreateQueue>(
-        form("Action=CreateQueue&QueueName=orders&Attribute.1.Name=VisibilityTimeout"
-             "&Attribute.1.Value=60&Tag.1.Key=team&Tag.1.Value=a"));
+    const auto by_form = read<CreateQueue>(form(
+        "Action=CreateQueue&QueueName=orders&Attribute.1.Name=VisibilityTimeout"
+        "&Attribute.1.Value=60&Tag.1.Key=team&Tag.1.Value=a"));
     for (const CreateQueue* const one : {&by_json, &by_form}) {
         EXPECT_EQ(one->queue, "orders");
         EXPECT_EQ(one->attributes, (Texts{{"VisibilityTimeout", "60"}}));
@@ -161,12 +162,14 @@ TEST(Request, LimitsOfOneMessage) {
         error_of_send(R"("MessageBody":")" + std::string(kMessageBytesMax + 1, 'a') + '"'),
         ErrorCode::invalid_parameter_value);
     EXPECT_EQ(
-        error_of_send(R"("MessageBody":"a","MessageAttributes":{"aws.x":{"DataType":"String",)"
-                      R"("StringValue":"b"}})"),
+        error_of_send(
+            R"("MessageBody":"a","MessageAttributes":{"aws.x":{"DataType":"String",)"
+            R"("StringValue":"b"}})"),
         ErrorCode::invalid_parameter_value);
     EXPECT_EQ(
-        error_of_send(R"("MessageBody":"a","MessageAttributes":{"x":{"DataType":"Number",)"
-                      R"("StringValue":"b"}})"),
+        error_of_send(
+            R"("MessageBody":"a","MessageAttributes":{"x":{"DataType":"Number",)"
+            R"("StringValue":"b"}})"),
         ErrorCode::invalid_parameter_value);
     const auto largest = read<SendMessages>(json_request(
         "SendMessage", send_of(R"("MessageBody":")" + std::string(kMessageBytesMax, 'a') + '"')));
@@ -295,9 +298,10 @@ TEST(Answer, ErrorsInXml) {
         Protocol::query, "GetQueueUrl", ApiError{ErrorCode::queue_does_not_exist, "a<b"}, "id-1");
     EXPECT_EQ(response.status, 400u);
     EXPECT_NE(
-        response.body.find("<Error><Type>Sender</Type>"
-                           "<Code>AWS.SimpleQueueService.NonExistentQueue</Code>"
-                           "<Message>a&lt;b</Message>"),
+        response.body.find(
+            "<Error><Type>Sender</Type>"
+            "<Code>AWS.SimpleQueueService.NonExistentQueue</Code>"
+            "<Message>a&lt;b</Message>"),
         std::string::npos);
 }
 
@@ -341,9 +345,10 @@ TEST(Answer, BatchesInXml) {
     const std::string body =
         write_answer(Protocol::query, "DeleteMessageBatch", answer, "id-1").body;
     EXPECT_NE(
-        body.find("<DeleteMessageBatchResultEntry><Id>a</Id></DeleteMessageBatchResultEntry>"
-                  "<BatchResultErrorEntry><Id>b</Id><SenderFault>true</SenderFault>"
-                  "</BatchResultErrorEntry>"),
+        body.find(
+            "<DeleteMessageBatchResultEntry><Id>a</Id></DeleteMessageBatchResultEntry>"
+            "<BatchResultErrorEntry><Id>b</Id><SenderFault>true</SenderFault>"
+            "</BatchResultErrorEntry>"),
         std::string::npos);
 }
 
