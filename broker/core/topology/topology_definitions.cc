@@ -123,7 +123,8 @@ void Topology::refresh_policies(VirtualHost& vhost, const Policy& policy) {
     const Bytes prefix = literal_prefix(policy.pattern);
     const auto matching = [&](const auto& by_name) {
         return std::ranges::subrange(by_name.lower_bound(prefix), by_name.end()) |
-               std::views::take_while([&](const auto& at) { return at.first.starts_with(prefix); }) |
+               std::views::take_while(
+                   [&](const auto& at) { return at.first.starts_with(prefix); }) |
                std::views::filter([&](const auto& at) { return policy.regex.matches(at.first); });
     };
     for (const auto& [name, exchange] : matching(vhost.exchanges()))

@@ -79,8 +79,8 @@ struct DestinationBindings {
             if (source->name() >= last->first) sources.emplace(source->name(), source);
         for (const auto& [name, source] : sources) {
             const auto& bindings = source->bindings();
-            auto at =
-                name == last->first ? bindings.upper_bound(last->second) : bindings.lower_bound(first);
+            auto at = name == last->first ? bindings.upper_bound(last->second)
+                                          : bindings.lower_bound(first);
             for (; at != bindings.end() && at->first.to_queue == to_queue &&
                    at->first.destination == destination;
                  ++at) {
@@ -94,7 +94,8 @@ struct DestinationBindings {
 };
 
 void list_destination(
-    const CallPtr& call, bool to_queue, const Bytes& name, RowSink<BindingRow>::Keep keep = nullptr) {
+    const CallPtr& call, bool to_queue, const Bytes& name,
+    RowSink<BindingRow>::Keep keep = nullptr) {
     Sources<DestinationBindings> all;
     for (Bytes& vhost : call->open_vhosts())
         all.sources.push_back({call->api.core, std::move(vhost), to_queue, name});
