@@ -1,5 +1,6 @@
 #include "cluster/outbound/url.h"
 
+#include "protocol/base/parse_number.h"
 #include "protocol/base/text.h"
 
 #include <boost/url/parse.hpp>
@@ -24,6 +25,8 @@ std::string with_plain_parts(std::string_view text) {
         const bool is_address_part = at + 1 >= host && at < end;
         if (!is_address_part && !std::string_view(":/?").contains(plain[at])) plain[at] = 'x';
     }
+    // Boost 1.81 ends a name such as "10.0.0.1.nip.io" after the address with which it begins.
+    if (host < end && plain[host] >= '0' && plain[host] <= '9') plain[host] = 'x';
     return plain;
 }
 
@@ -50,9 +53,11 @@ std::optional<Url> parse_url(std::string_view text) {
     if (!text.contains(kAuthorityMark)) return std::nullopt;
     const std::string plain = with_plain_parts(text);
     const auto parsed = boost::urls::parse_absolute_uri(plain);
-    if (parsed.has_error() || parsed->scheme().size() != text.find(kAuthorityMark) ||
-        (parsed->has_port() && parsed->port_number() == 0))
+    if (parsed.has_error() || parsed->scheme().size() != text.find(kAuthorityMark))
         return std::nullopt;
+    // Boost 1.81's port_number() wraps around for some numbers that are too large.
+    const std::uint16_t port = parse_number<std::uint16_t>(parsed->port()).value_or(0);
+    if (parsed->has_port() && port == 0) return std::nullopt;
     // Boost 1.81 takes what follows a port or an IPv6 address for a path, even without a slash.
     if (!parsed->encoded_path().empty() && parsed->encoded_path().front() != '/')
         return std::nullopt;
@@ -67,7 +72,7 @@ std::optional<Url> parse_url(std::string_view text) {
     if (parsed->has_password()) url.password = take(parsed->encoded_password().size(), 1);
     url.host = trimmed(text.substr(0, parsed->encoded_host().size()), "[]");
     url.address = take(parsed->encoded_host_and_port().size(), 0);
-    url.port = parsed->port_number();
+    url.port = port;
     url.path = take(parsed->encoded_path().size(), 1);
     url.query = text;
     return url;

@@ -38,6 +38,16 @@ TEST(Url, AcceptsUnescapedCharactersOutsideTheHost) {
     EXPECT_EQ(url.query, "k=a|b");
 }
 
+TEST(Url, AcceptsANameThatBeginsWithAnAddress) {
+    for (const std::string host : {"127.0.0.1", "127.0.0.1.example", "127.0.0.1-a", "127.0.0.1."}) {
+        const std::string text = "amqp://u@" + host + ":5673/v";
+        const Url url = parse_url(text).value();
+        EXPECT_EQ(url.host, host);
+        EXPECT_EQ(url.port, 5673);
+        EXPECT_EQ(url.path, "/v");
+    }
+}
+
 TEST(Url, RejectsABadHostOrPort) {
     for (const char* const text :
          {"",
@@ -52,6 +62,7 @@ TEST(Url, RejectsABadHostOrPort) {
           "x://h:0",
           "x://h:65536",
           "x://h:65537",
+          "x://h:80800",
           "x://h:99999999999",
           "x://h:1a"})
         EXPECT_FALSE(parse_url(text)) << text;
