@@ -127,8 +127,11 @@ void ClusterServer::Node::forget(const std::string& node, Done done) {
 }
 
 void ClusterServer::Node::leave(Done done) {
-    const bool alone = !membership_ || membership_->members().size() < 2;
-    if (removed_ || alone) return done({Kind::done});
+    // A member has no Membership while it waits for its address.
+    const cluster::NodeState& state = formation_->state();
+    const std::size_t members = membership_ ? membership_->members().size() : state.book.size();
+    if (removed_ || !state.cluster || members < 2) return done({Kind::done});
+    if (!membership_) return done({Kind::no_leader});
     log_.log(LogLevel::info, "cluster: this node leaves");
     departures_.ask(
         now_ms(), formation_->self().id, kDepartureMs, [this, done = std::move(done)](auto how) {

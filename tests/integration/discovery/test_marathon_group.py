@@ -6,6 +6,7 @@ Every task gets only the variables that Mesos gives the tasks of an app.
 import json
 import shlex
 
+import file_faults
 import leveret_broker
 from discovered_cluster import DiscoveryCase
 from leveret_broker import ROOT, needs_own_broker
@@ -67,6 +68,7 @@ class MarathonGroupTest(DiscoveryCase):
         addresses = task.pop("ipAddresses")
         cluster.launch([node], self.settings)
         node.await_log("it lists no address of this node")
+        self.assertIn("no majority", file_faults.ctl(node.data, "leave_cluster").stderr)
         task["ipAddresses"] = addresses
         self.assertEqual(found, self.assert_forms(cluster))
 
