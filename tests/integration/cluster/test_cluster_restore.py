@@ -135,7 +135,10 @@ class RestoreFromBackupTest(OperateCase):
         first.await_ready().stop()
         copy = self.directory / "copy"
         file_faults.snapshot(first.data, copy)
-        new.start()
+        # Blank nodes that reach no member found a cluster of their own.
+        new.start([first])
+        first.await_ready()
+        new.start(new.nodes[1:])
         new.await_members(3)
         self.ctl(first, "await_online_quorum_plus_one")
         first.broker.kill()
