@@ -110,6 +110,8 @@ std::vector<TlsCertificate> TlsContext::certificates() {
     const std::lock_guard lock(mutex_);
     renew_if_changed();
     const auto add = [&all](const TlsIdentity& identity, const SSL_CTX* context) {
+        // A certificate without a file is the node's own work, and nobody checks its dates.
+        if (identity.certfile.empty()) return;
         if (const X509* const certificate = context ? SSL_CTX_get0_certificate(context) : nullptr)
             all.push_back(describe(identity.certfile, certificate));
     };

@@ -142,6 +142,11 @@ class LinkTlsTest(OperateCase):
                 context.wrap_socket(plain) as encrypted:
             self.assertEqual("TLSv1.3", encrypted.version())
 
+    def test_a_node_without_certificates_has_none_that_expires(self):
+        node = self.cluster().nodes[0]
+        self.ctl(node, "check_certificate_expiration")
+        self.assertEqual("", self.ctl(node, "-q", "certificates"))
+
     def test_certificates_are_brought_in_node_by_node(self):
         cluster = self.cluster()
         for verify in ("verify_none", "verify_peer"):
