@@ -95,8 +95,9 @@ int run_import(VerbContext& context) {
     }
     if (has_wide_characters(text) || !is_utf8(text))
         return complain(context, {fmt::format("{} {}", path, kNotUtf8), kExitData});
+    const std::string vhost = context.options.vhost_given ? context.options.vhost : "";
     ControlReply reply = context.client.send(
-        "POST /definitions?vhost=" + percent_encoded(context.options.vhost),
+        "POST /definitions?vhost=" + percent_encoded(vhost),
         std::move(text),
         context.timeout(kDefaultTimeout));
     if (reply.has_value()) return print_import(context, *reply);

@@ -81,7 +81,7 @@ Result<std::deque<DefinitionFile>> read_startup_definitions(
         // A password hash with a fixed salt is a SHA-256 digest. The chain covers all files.
         if (config.definitions_skip_if_unchanged)
             digest = hash_password(digest.append(hash_password(*text, "file")), "list");
-        auto definitions = read_definitions_within(memory, *text, "/", random, passwords);
+        auto definitions = read_definitions_within(memory, *text, "", random, passwords);
         if (definitions.has_error())
             return Error{
                 ErrorKind::invalid,

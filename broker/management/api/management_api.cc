@@ -68,7 +68,7 @@ http::MakeResponse read_definitions_of(Call& call, ImportScope scope) {
     try {
         call.definitions = read_definitions(
             text,
-            scope == ImportScope::vhost ? call.vhost : call.query.text("vhost", "/"),
+            scope == ImportScope::vhost ? call.vhost : call.query.text("vhost", ""),
             call.api.random,
             call.api.options.passwords,
             scope,

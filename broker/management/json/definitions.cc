@@ -147,6 +147,7 @@ public:
         : file_(file), vhost_(vhost), scope_(scope), random_(random), passwords_(passwords) {}
 
     ReadDefinitions read() {
+        find_target();
         if (scope_ != ImportScope::vhost)
             read_access();
         else
@@ -171,14 +172,23 @@ public:
     }
 
 private:
+    /// The export of one virtual host names and describes it once, instead of in each entry. It
+    /// returns to that host unless the caller has named one, which an empty `vhost_` does not.
+    void find_target() {
+        const Item whole(file_, "the file");
+        if (!whole.has("original_vhost_name")) {
+            if (vhost_.empty()) vhost_ = "/";
+        } else if (vhost_.empty()) {
+            vhost_ = whole.text("original_vhost_name");
+            vhost(vhost_, whole);
+        } else {
+            scope_ = ImportScope::vhost;
+        }
+    }
+
     /// What is there before anything in a virtual host.
     void read_access() {
-        // The export of one virtual host names it once, instead of in each entry.
-        if (const Item whole(file_, "the file"); whole.has("original_vhost_name")) {
-            vhost_ = whole.text("original_vhost_name");
-            add(PutVhost{vhost_});
-        }
-        each("vhosts", [this](const Item& item) { vhost(item); });
+        each("vhosts", [this](const Item& item) { vhost(item.text("name"), item); });
         each("users", [this](const Item& item) { user(item); });
         each("permissions", [this](const Item& item) {
             add(PutPermissions{
@@ -246,8 +256,7 @@ private:
         }
     }
 
-    void vhost(const Item& item) {
-        const Bytes name = item.text("name");
+    void vhost(const Bytes& name, const Item& item) {
         add(PutVhost{name});
         DescribeVhost about{name, {}, {}, {}};
         const auto take = [&](const Item& from) {

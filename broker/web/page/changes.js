@@ -87,7 +87,8 @@ export function located(file) {
   const {original_vhost_name: own} = file;
   const lists = OF_VHOST.map(list =>
     [list, file[list]?.map((/** @type {Entry} */ one) => ({vhost: own ?? '/', ...one}))]);
-  const vhosts = [...own ? [{name: own}] : [], ...file.vhosts ?? []];
+  const described = {name: own, ...file.metadata && {metadata: file.metadata}};
+  const vhosts = [...own ? [described] : [], ...file.vhosts ?? []];
   return {...file, ...Object.fromEntries(lists), vhosts};
 }
 

@@ -44,6 +44,16 @@ class Routes(CtlCase):
         self.assertEqual(["guest"], [row["user"] for row in self.rows("list_users")])
         self.ctl("list_policies", "-p", "", code=65)
 
+    def test_the_export_of_a_virtual_host_goes_where_the_command_says(self):
+        file = self.directory / "shop.json"
+        file.write_text(json.dumps({
+            "original_vhost_name": "shop", "queues": [{"name": "orders", "durable": True}]}))
+        self.ctl("import_definitions", "-p", "/", str(file))
+        self.assertEqual([{"name": "/"}], self.rows("list_vhosts"))
+        self.ctl("import_definitions", str(file))
+        for vhost in ("/", "shop"):
+            self.assertEqual([{"name": "orders"}], self.rows("list_queues", "-p", vhost, "name"))
+
     def test_every_view_has_every_port(self):
         listeners = self.rows("listeners")["listeners"]
         self.assertEqual({"amqp", "http", "http/sqs"}, {one["protocol"] for one in listeners})

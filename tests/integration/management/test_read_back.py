@@ -35,12 +35,14 @@ class ReadBack(ManagementCase):
                                     for one in self.get("/definitions")["vhosts"]})
 
     def test_the_export_of_a_virtual_host_returns_to_it(self):
-        self.done(201, "PUT", "/vhosts/shop", {})
+        about = {"description": "Sales", "tags": ["eu"], "default_queue_type": "classic"}
+        self.done(201, "PUT", "/vhosts/shop", about)
         self.done(201, "PUT", "/queues/shop/orders", {"durable": True})
         exported = self.get("/definitions/shop")
         self.done(204, "DELETE", "/vhosts/shop")
         self.done(204, "POST", "/definitions", exported)
         self.assertEqual([{"vhost": "shop"}], self.get("/queues?columns=vhost"))
+        self.assertEqual(about, self.get("/vhosts/shop")["metadata"])
 
     def test_a_decimal_header_is_a_number(self):
         channel = self.connect().channel()
