@@ -1,10 +1,12 @@
 #include "broker/app/process/doctor_definitions.h"
 
+#include "broker/core/api/nested_json.h"
 #include "broker/core/topology/argument_rules.h"
 #include "broker/core/topology/policy.h"
 #include "broker/core/topology/queue_arguments.h"
 #include "broker/ctl/control_client.h"
 #include "broker/management/json/definitions.h"
+#include "broker/management/json/link_parameters.h"
 #include "protocol/base/log_text.h"
 #include "protocol/base/random.h"
 
@@ -40,6 +42,20 @@ public:
         note_limits(make_queue_settings({}, policy.definition));
         if (const Bytes fault = fault_in_new_policy(policy); !fault.empty())
             refuse("policy", policy.name, fault);
+    }
+    void operator()(const PutGlobalParameter& stored) {
+        const std::optional<VhostParameter> link = vhost_parameter(stored.name);
+        if (!link) return;
+        const auto change = change_link_parameter(*link, parse_nested_json(stored.value), nullptr);
+        if (!change || change->unsupported.empty()) return;
+        findings_.push_back(
+            {Finding::Kind::warning,
+             fmt::format(
+                 "{} '{}' in vhost '{}' stays, but will not run: {}",
+                 link->component,
+                 log_text(link->name),
+                 log_text(link->vhost),
+                 change->unsupported)});
     }
     template <class Other>
     void operator()(const Other& /*command*/) {}

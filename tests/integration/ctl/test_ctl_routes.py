@@ -2,6 +2,7 @@
 
 import base64
 import json
+import subprocess
 import unittest
 import urllib.error
 import urllib.request
@@ -9,6 +10,7 @@ import urllib.request
 import pika
 
 from ctl_case import CtlCase
+from leveret_broker import LEVERET
 
 
 class Routes(CtlCase):
@@ -53,6 +55,18 @@ class Routes(CtlCase):
         self.ctl("import_definitions", str(file))
         for vhost in ("/", "shop"):
             self.assertEqual([{"name": "orders"}], self.rows("list_queues", "-p", vhost, "name"))
+
+    def test_doctor_names_a_stored_shovel_that_cannot_run(self):
+        file = self.directory / "shovels.json"
+        file.write_text(json.dumps({"parameters": [
+            {"vhost": "/", "component": "shovel", "name": f"to-{to}", "value": {
+                "src-uri": "amqp://", "src-queue": "a", "dest-uri": "amqp://", "dest-queue": to}}
+            for to in "ab"]}))
+        self.ctl("import_definitions", str(file))
+        said = subprocess.run([LEVERET, "doctor", "--data-dir", self.directory / "data"],
+                              capture_output=True, text=True, check=False).stdout
+        self.assertIn("warning  shovel 'to-a' in vhost '/' stays, but will not run: the", said)
+        self.assertNotIn("to-b", said)
 
     def test_every_view_has_every_port(self):
         listeners = self.rows("listeners")["listeners"]
