@@ -8,10 +8,11 @@ import {bytes, counted, duration} from './format.js';
 /** @import {Polled} from './api.js' */
 /** @import * as Api from './rows.js' */
 
-// This many of the fullest queues are examined.
-const QUEUES = 100;
+const QUEUES_PER_REQUEST = 500;
+const LINES_SHOWN = 20;
+const REMOVING_KEYS = ['max-length', 'max-length-bytes', 'message-ttl', 'max-age', 'expires'];
 const COLUMNS = 'name,type,arguments,policy,operator_policy,effective_policy_definition,' +
-  'consumers,messages_ready,message_bytes_ready,oldest_message_age';
+  'consumers,messages_ready,message_bytes_ready,oldest_message_age,dead_letter_problem';
 /** @type {Record<string, number>} */
 const AGE_SECONDS = {Y: 365 * 86400, M: 31 * 86400, D: 86400, h: 3600, m: 60, s: 1};
 
@@ -30,7 +31,11 @@ function lossesOf(queue, definition, kept) {
   const age = queue.oldest_message_age ?? 0;
   const isStream = queue.type === 'stream';
   const dropsHead = isStream || (setting('overflow') ?? 'drop-head') === 'drop-head';
-  const fate = setting('dead-letter-exchange') == null || isStream ? 'dropped' : 'dead-lettered';
+  const exchange = setting('dead-letter-exchange');
+  const present = queue.arguments['x-dead-letter-exchange'] ??
+    queue.effective_policy_definition?.['dead-letter-exchange'];
+  const leadsNowhere = exchange == null || (exchange === present && queue.dead_letter_problem);
+  const fate = leadsNowhere || isStream ? 'dropped' : 'dead-lettered';
   const [, count, unit] = /^(\d+)(.)$/.exec(String(definition['max-age'])) ?? [];
   const ageMax = isStream ? Number(count) * AGE_SECONDS[unit] : limit('message-ttl') / 1000;
   return [
@@ -47,28 +52,48 @@ function lossesOf(queue, definition, kept) {
 }
 
 /**
+ * Returns all queues that match the pattern and have messages, the fullest first.
+ * @param {string} vhost
+ * @param {string} pattern
+ * @param {AbortSignal} signal
+ */
+async function queuesWithMessages(vhost, pattern, signal) {
+  /** @type {Map<string, Api.Queue>} */
+  const found = new Map();
+  for (let page = 1; ; ++page) {
+    /** @type {Api.Page<Api.Queue>} */
+    const {items, page_count: pages} = await ask(`/queues${path(vhost)}?${new URLSearchParams({
+      page: String(page), page_size: String(QUEUES_PER_REQUEST), use_regex: 'true',
+      name: `(?-i)${pattern}`, sort: 'messages_ready', sort_reverse: 'true', columns: COLUMNS,
+    })}`, {signal});
+    for (const one of items) if (one.messages_ready > 0) found.set(one.name, one);
+    if (page >= pages || items.at(-1)?.messages_ready === 0) return [...found.values()];
+  }
+}
+
+/**
  * `others` are the existing policies of the same kind, and `skipping` has the types of queue that
  * the policy does not apply to.
  * @param {{kind: import('./policy_form.js').Kind, policy: Omit<Api.Policy, 'apply-to'>,
  *          others: Api.Policy[], skipping: Map<string, string>}} props
  */
 export function Losses({kind, policy, others, skipping}) {
-  const at = `/queues${path(policy.vhost)}?${new URLSearchParams({
-    page: '1', page_size: String(QUEUES), use_regex: 'true', name: `(?-i)${policy.pattern}`,
-    sort: 'messages_ready', sort_reverse: 'true', columns: COLUMNS,
-  })}`;
-  /** @type {Polled<Api.Page<Api.Queue>>} */
-  const {value} = usePolled(signal => ask(at, {signal}), [at]);
+  const {vhost, pattern} = policy;
+  const removes = REMOVING_KEYS.some(key => key in policy.definition);
+  /** @type {Polled<Api.Queue[]>} */
+  const {value} = usePolled(
+    async signal => (removes ? queuesWithMessages(vhost, pattern, signal) : []),
+    [vhost, pattern, removes]);
   /** @param {Api.Queue} queue */
   const applies = queue => !skipping.has(queue.type) && !others.some(one =>
     one.vhost === policy.vhost && one.name !== policy.name && one.priority > policy.priority &&
     one.name === (kind === 'operator' ? queue.operator_policy : queue.policy));
-  const lines = (value?.items ?? []).filter(applies).flatMap(queue =>
+  const lines = (value ?? []).filter(applies).flatMap(queue =>
     lossesOf(queue, policy.definition,
       kind === 'operator' ? queue.effective_policy_definition ?? {} : {})
       .map(text => `${queue.name}: ${text}`));
   return lines.length > 0 && html`<ul class="trouble losses" role="alert">
-    ${lines.map(line => html`<li key=${line}>${line}</li>`)}
-    ${value && value.filtered_count > QUEUES && html`<li>
-      Only the ${QUEUES} fullest queues have been examined.</li>`}</ul>`;
+    ${lines.slice(0, LINES_SHOWN).map(line => html`<li key=${line}>${line}</li>`)}
+    ${lines.length > LINES_SHOWN && html`<li>
+      And ${counted(lines.length - LINES_SHOWN, 'more warning')}.</li>`}</ul>`;
 }

@@ -127,14 +127,15 @@ function Actions({at, name, queue, refresh, onPause}) {
     const text = 'Ready messages are deleted. Unacknowledged ones stay with their consumers.';
     if (!await confirmed({title: `Purge ${label}?`, text, action})) return;
     await act(async () => {
-      // A purge is much faster than a drop, but it would also take what has arrived since.
-      if (!asked || (await extentOf(at)).end === asked.end) {
+      // A purge is much faster than a drop, but it would also take what has arrived or returned.
+      const now = asked && await extentOf(at);
+      if (!asked || (now?.end === asked.end && now.total <= asked.total)) {
         await ask(`${at}/contents`, {method: 'DELETE'});
         return `${label} is purged.`;
       }
       const body = {count: asked.total, before: asked.end, drop: true};
       const {moved} = await ask(`${at}/move`, {method: 'POST', body});
-      return `${label} is purged of ${counted(moved, 'message')}. Newer ones stay.`;
+      return `${label} is purged of ${counted(moved, 'message')}. The others stay.`;
     });
     refresh();
   };

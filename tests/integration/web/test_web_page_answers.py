@@ -64,6 +64,36 @@ class Answers(PageCase):
         self.assertEqual(["newer", "", ""], self.bodies("q"))
         self.has_no_errors()
 
+    def test_a_purge_takes_no_more_than_it_counted_when_messages_return(self):
+        page = self.browser
+        self.queue("q", *[b"x"] * 5)
+        worker = self.connection.channel()
+        for _ in range(3):
+            worker.basic_get("q")
+        self.open("#/queues/%2F/q")
+        page.click("Purge")
+        page.reads("Purge 2 messages")
+        worker.close()
+        page.click("Purge 2 messages", "dialog")
+        page.reads("q is purged of 2 messages.")
+        self.assertEqual(3, len(self.bodies("q")))
+
+    def test_a_policys_preview_examines_every_queue(self):
+        page = self.browser
+        rejects = {"x-overflow": "reject-publish"}
+        for number in range(510):
+            self.channel.queue_declare(f"q{number}", arguments=rejects)
+            self.channel.queue_bind(f"q{number}", "amq.fanout")
+        self.channel.basic_publish("amq.fanout", "", b"x")
+        self.channel.queue_declare("quiet", arguments={"x-dead-letter-exchange": "absent"})
+        self.channel.queue_bind("quiet", "amq.fanout")
+        self.channel.basic_publish("amq.fanout", "", b"x")
+        self.channel.basic_publish("amq.fanout", "", b"x")
+        self.open("#/policies")
+        page.fill("pattern", "^q")
+        page.fill("definition", '{"max-length": 1}')
+        page.reads("quiet: 1 message will be dropped.")
+
     def test_previews_say_what_will_happen(self):
         page = self.browser
         self.done(201, "PUT", "/vhosts/shop", {})
