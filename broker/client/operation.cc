@@ -68,7 +68,8 @@ leveret::Call<void> publish_call(
     };
     const auto operation = std::make_shared<Operation>(std::move(client), std::move(begin));
     operation->is_publish = true;
-    return make_call<void>(operation, [] { return Result<void>(); });
+    // g++ takes the move of an empty closure for a read of uninitialised memory.
+    return make_call<void>(operation, +[] { return Result<void>(); });
 }
 
 }  // namespace lvt::api
