@@ -53,8 +53,8 @@ bool is_default(const ArgumentRule& rule, const std::optional<FieldValue>& value
     return !value || (!rule.fallback.empty() && value->string() == rule.fallback);
 }
 
-/// Returns why the queue does not deduplicate as the declaration asks, by its arguments or policy.
-std::optional<Bytes> missing_deduplication(
+/// Returns why neither the queue's arguments nor its policy have what the declaration asks for.
+std::optional<Bytes> missing_option(
     const QueueEntry& queue, const QueueArgument& row, const amqp::Table& arguments) {
     const auto received = arguments.find(row.name);
     const bool is_flag = row.argument.value.type == ValueType::boolean;
@@ -62,7 +62,10 @@ std::optional<Bytes> missing_deduplication(
     auto current = queue.arguments.find(row.name);
     if (!current) current = queue.policy.find(row.policy_key());
     if (!current) current = queue.policy.find(row.name);
+    if (is_default(row.argument, current) && is_default(row.argument, received))
+        return std::nullopt;
     if (auto why = difference(current, received)) return *why + "; a policy can change it";
+    if (!row.policy.is_of_deduplication) return std::nullopt;
     if (!queue.is_stream && row.argument.value.allows(*received)) return std::nullopt;
     return "the queue does not deduplicate with this value";
 }
@@ -92,8 +95,9 @@ AmqpResult<void> check_equivalent(
     }
     for (const QueueArgument& row : queue_arguments()) {
         const ArgumentRule& rule = row.argument;
-        if (row.policy.is_of_deduplication) {
-            if (const auto why = missing_deduplication(queue, row, declare.arguments))
+        // What a redeclare may leave out must still take effect if it is given.
+        if (!rule.compared && !std::holds_alternative<NoEffect>(row.effect)) {
+            if (const auto why = missing_option(queue, row, declare.arguments))
                 return inequivalent(row.name, "queue", queue.name, vhost, *why);
         }
         if (!rule.value.exists() || !rule.compared || !contains(rule.types, queue.settings.type))

@@ -238,11 +238,13 @@ constexpr QueueArgument kQueueArguments[] = {
     {.name = "x-poison-returns",
      .policy = {.value = kCount, .what = "number of returns", .types = kNotStream},
      .effect = &QueueSettings::poison_returns_max},
+    // A redeclare may leave out the next eight arguments, but not ask for what the queue lacks.
     {.name = "x-delayed-retry-type",
      .argument =
          {.value = kRetry,
           .types = kNotStream,
           .refusal = "invalid_delayed_retry_type",
+          .fallback = "disabled",
           .compared = false},
      .policy = {.value = kRetry, .what = "delayed retry type", .types = kNotStream},
      .effect = read_retry},
@@ -261,10 +263,10 @@ constexpr QueueArgument kQueueArguments[] = {
          {.value = kBackoff,
           .types = kNotStream,
           .refusal = "use linear or exponential",
+          .fallback = "linear",
           .compared = false},
      .policy = {.value = kBackoff, .what = "delayed retry backoff", .types = kNotStream},
      .effect = read_backoff},
-    // A redeclare may leave out the next four arguments, but must not ask for what the queue lacks.
     {.name = "x-message-deduplication",
      .argument = {.value = kBoolean, .types = kNotStream, .compared = false},
      .policy =

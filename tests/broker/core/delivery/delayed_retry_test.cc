@@ -50,6 +50,29 @@ TEST(DelayedRetry, TheDelayGrowsWithTheDeliveryCountUpToTheMaximum) {
     }
 }
 
+TEST(DelayedRetry, ARedeclareMustNotAskForAnotherDelay) {
+    SimBroker broker;
+    amqp::QueueDeclare again = retrying_queue("all");
+    (void)retrying_client(broker, again);
+    for (const amqp::Table& same :
+         {amqp::Table(),
+          amqp::Table().add_int("x-delayed-retry-min", 1000),
+          amqp::Table().add_string("x-delayed-retry-backoff", "linear")}) {
+        again.arguments = same;
+        (void)retrying_client(broker, again);
+    }
+    for (const amqp::Table& other :
+         {amqp::Table().add_string("x-delayed-retry-type", "disabled"),
+          amqp::Table().add_int("x-delayed-retry-min", 2000),
+          amqp::Table().add_int("x-delayed-retry-max", 9000),
+          amqp::Table().add_string("x-delayed-retry-backoff", "exponential")}) {
+        again.arguments = other;
+        SimClient& client = broker.connect();
+        client.open_channel(1);
+        EXPECT_EQ(client.call<amqp::ChannelClose>(1, again).reply_code, 406);
+    }
+}
+
 TEST(DelayedRetry, OtherMessagesAreDeliveredMeanwhile) {
     SimBroker broker;
     SimClient& client = retrying_client(broker, retrying_queue("all"));
