@@ -494,7 +494,8 @@ Result<void> ClientState::close(std::optional<Milliseconds> limit) {
 }
 
 void ClientState::close_in_background(std::optional<Milliseconds> limit, const Done& done) {
-    if (is_forked() || is_in_handler()) return done(close(limit));
+    // After let_go() and in a forked child, the closer takes no more tasks.
+    if (!listeners() || is_in_handler()) return done(close(limit));
     if (!closer_.start()) return done(Error{"no thread can be started for the close"});
     closer_.post([self = shared_from_this(), limit, done] { done(self->close(limit)); });
 }

@@ -119,6 +119,16 @@ TEST_P(Calls, ACallStartsOnce) {
     EXPECT_EQ(client.queue_info("jobs")->messages, 1u);
 }
 
+TEST_P(Calls, ACloseOutlivesItsClient) {
+    Call<void> call = site.connect().async_close();
+    std::thread::id thread;
+    call.then([&thread](const Result<void>& closed) {
+        EXPECT_TRUE(closed);
+        thread = std::this_thread::get_id();
+    });
+    EXPECT_EQ(thread, std::this_thread::get_id());
+}
+
 TEST(CancelledCalls, AreNotSentWhenTheBrokerComes) {
     const auto port = lvt::broker::ReservedPort::reserve({"127.0.0.1", 0}).value();
     const std::string address = "127.0.0.1:" + std::to_string(port.port());
