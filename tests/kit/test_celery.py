@@ -13,7 +13,7 @@ from staged_package import stage
 stage()
 
 STOCK = """
-import pytest
+import os, pytest
 from celery import Celery
 
 app = Celery(broker="amqp://127.0.0.1:1", backend="rpc://", task_acks_late=True)
@@ -31,7 +31,8 @@ def test_results_timers_and_control_reach_this_tests_broker(mq, mq_celery, numbe
     assert app.control.ping(timeout=60, limit=1)
     assert len(mq.published("celery")) == 2
 
-def test_without_a_worker(mq, mq_celery):
+def test_without_a_worker(mq, mq_celery, monkeypatch):
+    monkeypatch.setenv("OF_ONE_TEST", "1")
     mq_celery(app, worker=False)
     double.delay(1)
     assert len(mq.messages("celery")) == 1
@@ -47,6 +48,7 @@ def test_a_countdown_in_the_worker_is_explained(mq, mq_celery):
 
 def test_afterwards_the_application_has_its_own_url():
     assert app.conf.broker_write_url == "amqp://127.0.0.1:1"
+    assert "OF_ONE_TEST" not in os.environ
 """
 DELAYED = """
 import pytest

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import threading
 from typing import Any, Iterator
-from unittest import mock
 
+import pytest
 from celery import signals
 from celery.contrib.testing.worker import start_worker, test_worker_started
 from kombu import pools
@@ -48,10 +47,10 @@ def _end_delay(request: Any, **_: object) -> None:
 @contextlib.contextmanager
 def connected(app: Any, mq: TestBroker, worker: bool, options: dict[str, Any]) -> Iterator[None]:
     """Within the block, `app` uses only `mq`. `options` are for its worker."""
-    # These variables override every setting, and child processes inherit them.
-    urls = {f"CELERY_BROKER_{name}": mq.url for name in ("URL", "READ_URL", "WRITE_URL")}
-    with contextlib.ExitStack() as stack:
-        stack.enter_context(mock.patch.dict(os.environ, urls))
+    with pytest.MonkeyPatch.context() as patch, contextlib.ExitStack() as stack:
+        # These variables override every setting, and child processes inherit them.
+        for name in "URL", "READ_URL", "WRITE_URL":
+            patch.setenv(f"CELERY_BROKER_{name}", mq.url)
         _forget_broker(app)
         stack.callback(_forget_broker, app)
         if worker:
