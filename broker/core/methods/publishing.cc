@@ -85,6 +85,7 @@ void Publishing::publish(ChannelState& channel, Publish& command) {
     // No alarm delays a session's state, which must share a commit with the publish before it.
     if (is_table_write && exchange == ByteView(kSessionTable)) [[unlikely]]
         return write_table(channel, command);
+    const std::uint64_t result_bytes = channel.session->result_bytes;
     // An alarm that has let a publish pass must not block its retained copy and its packet ID.
     if (core_.is_short(*command.message) && !command.is_will &&
         !(is_table_write && core_.alarm.any())) [[unlikely]]
@@ -117,8 +118,11 @@ void Publishing::publish(ChannelState& channel, Publish& command) {
         mark_publish(core_, *route, command.message);
     if (dispatcher_.behind() > 0) [[unlikely]]
         flow_control_.hold_back_if_behind(*channel.session, *route);
-    if (!route->elsewhere.empty() && leader_wait_.wait(channel, *route, command)) [[unlikely]]
+    if (!route->elsewhere.empty() && leader_wait_.wait(channel, *route, command)) [[unlikely]] {
+        // The publish runs again, and a worker pays for its result only then.
+        channel.session->result_bytes = result_bytes;
         return;
+    }
     publish_to(*route, channel, command);
 }
 

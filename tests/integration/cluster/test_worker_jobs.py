@@ -315,6 +315,32 @@ class Partitions(JobsCase):
 
 
 @needs_own_broker
+class Alarms(JobsCase):
+    def test_a_result_that_waits_for_a_leader_still_passes_the_alarm(self):
+        home, *others = self.start()
+        self.declare(others[0], "results")
+        producer = self.channel(home)
+        producer.queue_declare("jobs", durable=True, arguments=CLASSIC)
+        producer.basic_publish("", "jobs", b"one job")
+        worker = self.raw(home)
+        worker.confirm_select()
+        self.ctl(home, "set_disk_free_limit", "1000000GB")
+        home.await_log("disk alarm set")
+        worker.send(method(1, 60, 70, b"\0\0" + short_string("jobs") + b"\0"))
+        worker.expect(60, 71)
+        for _ in (FRAME_HEADER, FRAME_BODY):
+            worker.read_frame()
+        for node in others:
+            node.broker.kill()
+        await_true(lambda: home.log().count("has ended: ") >= 2, home.log)
+        worker.send(RESULT)
+        self.group.start(others)
+        # The answer is a nack if the election takes too long.
+        worker.read_frame()
+        self.assertNotIn("is blocked", home.log())
+
+
+@needs_own_broker
 class HeldJobs(JobsCase):
     """A worker holds jobs while their queue gets a new leader."""
 
