@@ -49,6 +49,8 @@ void change_user(const CallPtr& call) {
 void add_user_limits(const CallPtr& call) {
     const User* const user = call->topology().find_user(call->names[0]);
     if (!user) return call->not_found();
+    const json::value* const given = call->body.if_contains("limits");
+    if (!given || !given->is_object()) return call->bad_request("the limits must be a JSON object");
     std::optional<amqp::Table> limits = call->table_field("limits");
     if (!limits) return;
     for (const auto& [name, value] : user->limits.view())
