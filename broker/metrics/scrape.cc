@@ -225,7 +225,6 @@ Scrape::Scrape(
     const std::size_t objects =
         totals.queues + totals.exchanges + totals.channels + totals.connections;
     metrics_a_walk_ = 1 + kWalkSamples / (1 + objects);
-    begin_walk();
 }
 
 Scrape::~Scrape() = default;
@@ -245,10 +244,12 @@ bool Scrape::begin_walk() {
 }
 
 bool Scrape::resume() {
-    if (!objects_) return false;
-    const bool more = walk_.resume(core_.sessions(), core_.topology(), kStepObjects, *objects_);
-    walk_begins_ = !more;
-    return more || begin_walk();
+    // A walk writes the headers of its metrics, so it begins after the earlier text may be taken.
+    if (request_.kind == ScrapeRequest::Kind::aggregated || (!objects_ && !begin_walk()))
+        return false;
+    walk_begins_ = !walk_.resume(core_.sessions(), core_.topology(), kStepObjects, *objects_);
+    if (walk_begins_) objects_.reset();
+    return true;
 }
 
 std::string Scrape::take_text() {
