@@ -24,8 +24,7 @@ public:
         const auto make_session = [](SessionParts parts) {
             return std::make_unique<LineSession>(std::move(parts));
         };
-        listen_for_protocol(node_, "line", make_session, {});
-        return {};
+        return listen_for_protocol(node_, "line", make_session, {});
     }
 
 private:

@@ -235,8 +235,10 @@ TEST(Consumers, SmallMessagesDoNotWaitForTheMemoryOfLargeOnes) {
     components.consume(queue, 1);
     components.publish(queue, Bytes(300'000, 'x'));
     EXPECT_EQ(components.turn().size(), 1u);
-    Consumer& other = components.consume(queue, 1);
-    components.publish(queue, "small");
+    components.consume(queue, 1);
+    Queue& small = components.declare("small");
+    Consumer& other = components.consume(small, 1);
+    components.publish(small, "small");
     components.publish(queue, Bytes(300'000, 'x'));
     EXPECT_EQ(components.turn(), (Bodies{"small"}));
     components.settlement.settle(components.channel, settle(other, Outcome::ack, 0, 1));

@@ -59,6 +59,7 @@ void QueueComponents::publish(Queue& queue, ByteView body, bool persistent, Byte
 }
 
 std::vector<Bytes> QueueComponents::turn() {
+    consumers.resume_queues();
     dispatcher.run_all();
     if (core.commits.enabled()) {
         const Lsn last = core.commits.build(core.output.store, core.topology);

@@ -178,8 +178,9 @@ TEST(QueueArguments, ARedeclareMustBeEquivalent) {
             const amqp::QueueDeclare other =
                 declaration(type, Table().add_long(ShortView::asserted(row.name), 1));
             const auto same = check_equivalent(queue, other, "/");
+            const bool has_effect = !std::holds_alternative<NoEffect>(row.effect);
             const bool compared = row.argument.value.exists() &&
-                                  (row.argument.compared || row.policy.is_of_deduplication) &&
+                                  (row.argument.compared || has_effect) &&
                                   contains(row.argument.types, type);
             EXPECT_EQ(same.has_error(), compared) << row.name;
             const Bytes text = same.has_error() ? same.error().text : Bytes();
