@@ -172,6 +172,14 @@ class FullDisk(VolumeCase):
         publisher.join()
         self.assertEqual(total - 800, self.take(100))
 
+    def fill_until_alarm(self):
+        """One filling may not do, because a retirement that is under way frees its segments."""
+        def has_alarm():
+            self.volume.fill()
+            return "disk alarm set" in self.broker.log_text()
+
+        await_true(has_alarm, self.broker.log_text)
+
     def keep_full(self):
         """Takes all space that the broker frees, as a neighbour's growing log would."""
         ended = threading.Event()
@@ -227,8 +235,7 @@ class FullDisk(VolumeCase):
     def test_a_long_move_fails_and_finishes_when_there_is_space(self):
         file_faults.publish(self.broker, [], "target")
         file_faults.publish(self.broker, range(100))
-        self.volume.fill()
-        self.broker.await_log("disk alarm set")
+        self.fill_until_alarm()
         move = ("move_messages", "q", "target")
         failed = file_faults.ctl(self.volume.directory, "-t", "30", *move)
         self.assertEqual(69, failed.returncode, failed.stderr)
@@ -251,8 +258,7 @@ class FullDisk(VolumeCase):
     def test_an_overflowing_backlog_leaves_room_for_a_purge(self):
         file_faults.publish(self.broker, [], "dead")
         file_faults.publish(self.broker, range(600))
-        self.volume.fill()
-        self.broker.await_log("disk alarm set")
+        self.fill_until_alarm()
         self.limit_queue({"max-length": 1})
         self.assert_purges_end()
 
@@ -285,8 +291,7 @@ class FullDisk(VolumeCase):
         worker.qos(1)
         worker.consume("q")
         job = worker.read_delivery()
-        self.volume.fill()
-        self.broker.await_log("disk alarm set")
+        self.fill_until_alarm()
         worker.ack(job.tag)
         self.assert_purges_end()
 
@@ -313,8 +318,7 @@ class FullDisk(VolumeCase):
             for _ in range(10):
                 channel.basic_publish("amq.fanout", str(number), file_faults.body_of(number),
                                       file_faults.PERSISTENT)
-        self.volume.fill()
-        self.broker.await_log("disk alarm set")
+        self.fill_until_alarm()
         self.ctl("set_policy", "limit", "^q$", '{"max-length": 1}')
         self.assert_purges_end(["q"])
 
