@@ -243,6 +243,9 @@ class SmallVolume(BrokerCase):
         await_true(lambda: table_bytes(self.broker.data_dir) > 12 * MB, self.broker.log_text)
         self.await_in_alarm(lambda: "disk alarm set" in self.broker.log_text(),
                             self.broker.log_text)
+        # The alarm moves the journal's messages to the tables, which would hide what is freed.
+        self.await_in_alarm(lambda: table_bytes(self.broker.data_dir) > 240 * BODY_BYTES - MB,
+                            self.broker.log_text)
         for verb, queue in (("purge_queue", "b"), ("delete_queue", "c")):
             before = table_bytes(self.broker.data_dir)
             subprocess.run([LEVERET, "ctl", "--data-dir", self.broker.data_dir, verb, queue],
