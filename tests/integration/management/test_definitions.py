@@ -124,7 +124,8 @@ class ImportOverHttp(ManagementCase):
         self.done(204, "POST", "/definitions", raw=text.encode("utf-8-sig"))
         self.done(204, "POST", "/definitions", raw=b"")
         self.get("/queues/%2F/marked")
-        self.refused(400, "bad_request", "is not UTF-8",
+        self.refused(400, "bad_request",
+                     "is not UTF-8, but perhaps UTF-16 or Latin-1; save it as UTF-8",
                      "POST", "/definitions", raw="{}".encode("utf-16"))
         self.refused(
             400, "bad_request",
