@@ -41,8 +41,20 @@ class NodeLossTest(OperateCase):
             node.broker.kill()
             check(number)
             if node is not self.nodes.nodes[-1]:
-                self.nodes.start([node])
-                node.await_ready()
+                self.rejoin(node)
+
+    def rejoin(self, node):
+        """A node is ready once it reaches the leader, but the next kill needs its other link."""
+        others = self.others(self.nodes, node)
+        ends = [end for other in others for end in ((node, other), (other, node))]
+
+        def streams():
+            return [one.log().count(f"there is a stream to {to.name}@") for one, to in ends]
+
+        before = streams()
+        self.nodes.start([node])
+        node.await_ready()
+        await_true(lambda: all(now > then for now, then in zip(streams(), before)), node.log)
 
     def spawn(self, *arguments, **options):
         with open(self.log, "ab") as log:
