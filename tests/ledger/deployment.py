@@ -13,7 +13,6 @@ import amqp
 
 import durable_files
 from cluster_nodes import Cluster, Node, PortHolder, await_true
-from leveret_broker import LEVERET
 from management_api import basic
 
 HERE = Path(__file__).resolve().parent
@@ -62,7 +61,7 @@ def api(node, verb, path, body=None):
 
 
 def ctl(node, *words):
-    done = subprocess.run([LEVERET, "ctl", "--data-dir", node.data, "-q", *map(str, words)],
+    done = subprocess.run([node.ctl_binary, "ctl", "--data-dir", node.data, "-q", *map(str, words)],
                           capture_output=True, text=True)
     if done.returncode != 0:
         raise Refused(f"{words[0]}: {done.returncode} {done.stdout}{done.stderr}")

@@ -135,12 +135,12 @@ class Upgrade(Stop):
         binary = released.previous_release().binary(self.scenario.directory)
         self.is_real = bool(binary)
         for node in deployment.nodes:
-            node.binary = binary or LEVERET
+            node.binary = node.ctl_binary = binary or LEVERET
 
     def happen(self, deployment, victim):
         for node in sorted(deployment.nodes, key=lambda one: one is not victim):
             self.end(node)
-            node.binary = LEVERET
+            node.binary = node.ctl_binary = LEVERET
         deployment.start(deployment.nodes)
 
 

@@ -95,7 +95,8 @@ class EarlierVersionTest(ReleasedCase):
         self.addCleanup(cluster.close)
         first, *others = cluster.nodes
         for node in cluster.nodes:
-            node.binary, node.settings = binary, list(released.HTTP)
+            node.binary = node.ctl_binary = binary
+            node.settings = list(released.HTTP)
         cluster.start()
         cluster.await_members(3)
         cluster.await_ready()
@@ -106,7 +107,7 @@ class EarlierVersionTest(ReleasedCase):
         self.assertRegex(findings, "warning .*a consumer timeout will close the channel")
 
         self.assertEqual(0, first.stop())
-        first.binary = LEVERET
+        first.binary = first.ctl_binary = LEVERET
         cluster.start([first])
         first.await_log("it runs another version of Leveret")
         others[0].await_log("it speaks version 2 of the protocol between nodes")
@@ -116,7 +117,7 @@ class EarlierVersionTest(ReleasedCase):
 
         for node in others:
             self.assertEqual(0, node.stop())
-            node.binary = LEVERET
+            node.binary = node.ctl_binary = LEVERET
         cluster.start(others)
         cluster.await_ready()
         released.await_replicas(first, 3)

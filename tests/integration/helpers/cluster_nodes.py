@@ -42,6 +42,7 @@ class Node:
         self.advertised = None
         self.broker = None
         self.binary = LEVERET
+        self.ctl_binary = LEVERET  # ctl works only with a broker of its own version
         self.settings = []  # beside those of the cluster
         self.environment = {}
 
@@ -78,7 +79,7 @@ class Node:
 
     def status(self):
         done = subprocess.run(
-            [LEVERET, "ctl", "--data-dir", str(self.data), "cluster_status", "--formatter",
+            [self.ctl_binary, "ctl", "--data-dir", str(self.data), "cluster_status", "--formatter",
              "json"], capture_output=True, text=True)
         return json.loads(done.stdout) if done.returncode == 0 else None
 
