@@ -60,7 +60,7 @@ bool key_matches(ByteView pattern, ByteView key) {
 }
 
 /// Returns a text with which all matching keys begin. It omits the dot, since "a.#" matches "a".
-ByteView literal_prefix(ByteView pattern) {
+ByteView common_key_prefix(ByteView pattern) {
     const std::size_t wildcard = pattern.find_first_of("*#");
     if (wildcard == ByteView::npos) return pattern;
     return pattern.substr(0, wildcard == 0 ? 0 : wildcard - 1);
@@ -249,7 +249,7 @@ void continue_read(CoreContext& core, Queue& queue, Consumer& consumer) {
     const std::size_t key_from = prefix.size();
     const ByteView filter = text_argument(consumer, kTableFilterArgument);
     const std::uint64_t until_ms = read_until_ms(consumer);
-    prefix += literal_prefix(filter);
+    prefix += common_key_prefix(filter);
     const bool is_exact = prefix.size() - key_from == filter.size();
     const KeyTable::Index& index = queue.table->index();
     auto at = read.last_key ? index.upper_bound(*read.last_key) : index.lower_bound(prefix);
