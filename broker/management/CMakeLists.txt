@@ -61,7 +61,7 @@ target_compile_definitions(leveret_management PRIVATE LEVERET_VERSION="${PROJECT
 leveret_optional(leveret_management LINKS "link_controller|link_rows")
 leveret_optional(leveret_management HTTP_API "^api/(gzip|web_)")
 if(NOT LEVERET_HTTP_API)
-    target_sources(leveret_management PRIVATE api/without_ports.cc)
+    target_sources(leveret_management PRIVATE api/absent_http_api.cc)
     return()
 endif()
 
