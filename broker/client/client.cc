@@ -195,9 +195,10 @@ Call<QueueInfo> Client::async_declare_queue(std::string_view name, const QueueOp
     if (!target) return refused_call<QueueInfo>(state_, target.error());
     const auto begin = [target = std::get<amqp::QueueDeclare>(*target), method = *method](
                            Operation& operation, const Finished<amqp::Method>& done) {
-        operation.run(done, [=, self = operation.shared_from_this()](Engine& engine, auto then) {
-            return declare_after(engine, self, target, method, then);
-        });
+        operation.run(
+            done, [=, self = operation.shared_from_this()](Engine& engine, const auto& then) {
+                return declare_after(engine, self, target, method, then);
+            });
     };
     return make_call<amqp::Method>(state_, begin).transform(info_of);
 }

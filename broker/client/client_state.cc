@@ -220,7 +220,7 @@ Abort ClientState::commit(Commit commit, std::thread::id thread, const Done& don
         Abort abort_started = {};
     };
     const auto waiting = std::make_shared<Waiting>(std::move(commit), done);
-    const auto give_up = [this, waiting](const Error& error) {
+    auto give_up = [this, waiting](const Error& error) {
         if (waiting->abort_started) return waiting->abort_started(error);
         for (auto& delivery : std::exchange(waiting->commit.deliveries, {}))
             start_retry(engine_, std::move(delivery));

@@ -50,7 +50,7 @@ void Operation::abort_with(Abort end) {
 
 Done Operation::interruptible(Done done) {
     const auto state = std::make_shared<std::pair<std::atomic<bool>, Done>>(false, std::move(done));
-    const auto once = [state](Result<void> result) {
+    auto once = [state](Result<void> result) {
         if (!state->first.exchange(true)) std::exchange(state->second, nullptr)(std::move(result));
     };
     on_cancel([once] { once(cancelled_error()); });
