@@ -165,6 +165,7 @@ struct std::formatter<leveret::Error> : std::formatter<std::string_view> {
 /// Prints the value, "ok" for a Result<void>, or "error: " and the error.
 template <class T>
     requires std::is_void_v<T> || std::formattable<T, char>
+// NOLINTNEXTLINE(bugprone-std-namespace-modification): a program may specialize it for its types.
 struct std::formatter<leveret::Result<T>> : std::formatter<std::string_view> {
     auto format(const leveret::Result<T>& result, auto& context) const {
         std::string text = result ? "ok" : "error: " + result.error().message;
