@@ -46,10 +46,9 @@ pid_t spawn_shell(std::string command, int output) {
 }  // namespace
 
 AwsProfiles::AwsProfiles(const StringMap& environment) {
-    const auto variable = [&](const char* name, std::string fallback) {
+    const auto variable = [&](const char* name, const std::string& fallback) {
         const auto found = environment.find(name);
-        return found == environment.end() || found->second.empty() ? std::move(fallback)
-                                                                   : found->second;
+        return found == environment.end() || found->second.empty() ? fallback : found->second;
     };
     const std::string home = variable("HOME", {});
     selected_ = variable("AWS_PROFILE", variable("AWS_DEFAULT_PROFILE", "default"));

@@ -86,9 +86,9 @@ TEST_P(Calls, ACallbackOwnsADeliveryAndAcksItBeforeTheClose) {
     Client worker = site.connect();
     Delivery job = worker.get("jobs", kPatience).value().value();
     // NOLINTNEXTLINE(bugprone-use-after-move): either order of the arguments must work.
-    worker.publish({"", "results", job.body()}, [&, job = std::move(job)](auto sent) mutable {
+    worker.publish({"", "results", job.body()}, [&, job = std::move(job)](const auto& ok) mutable {
         await_closing(worker);
-        EXPECT_TRUE(sent && job.ack());
+        EXPECT_TRUE(ok && job.ack());
     });
     EXPECT_TRUE(worker.close());
     EXPECT_EQ(take_body(client, "results"), "job");
