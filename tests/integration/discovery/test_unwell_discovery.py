@@ -4,8 +4,11 @@ A blank node retries after every failure and shows it in its status, and a membe
 can be wrong is each mechanism's own test (tests/cluster/discovery); here are the ways that differ for a process.
 """
 
+from unittest import mock
+
 import leveret_broker
 from discovered_cluster import DiscoveryCase, await_soon
+from discovery_services import DnsServices
 from leveret_broker import needs_own_broker
 
 IMPATIENT = ["cluster_formation.discovery_retry_interval=10"]
@@ -57,7 +60,9 @@ class UnwellTest(DiscoveryCase):
         self.play("dns")
 
     def test_dns_services(self):
-        self.play("dns-srv")
+        # A member restarts without the service only if its peers' names are known elsewhere.
+        with mock.patch.object(DnsServices, "domain", "mq"):
+            self.play("dns-srv")
 
     def test_etcd(self):
         self.play("etcd")

@@ -164,18 +164,20 @@ class DnsServices(Dns):
 
     needs_namespaces = True
     peer_port = None
+    # Only this server knows the names below "test". Those below "mq" are in /etc/hosts too.
+    domain = "test"
 
     def records(self, node):
-        """Only this server knows the targets."""
-        return [f"--srv-host=_mq._tcp.test,mq-{node.number}.test,{node.port},0",
-                f"--host-record=mq-{node.number}.test,{node.host}"]
+        return [f"--srv-host=_mq._tcp.test,mq-{node.number}.{self.domain},{node.port},0",
+                f"--host-record=mq-{node.number}.{self.domain},{node.host}"]
 
     def lines(self, node):
         return ["dns.srv=_mq._tcp.test", *self.servers()]
 
     def settings(self, node):
         """Nodes are listed by the names that they advertise."""
-        return [*super().settings(node), f"cluster.advertise=mq-{node.number}.test:{node.port}"]
+        return [*super().settings(node),
+                f"cluster.advertise=mq-{node.number}.{self.domain}:{node.port}"]
 
 
 class OfDouble(Service):
