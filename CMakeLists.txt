@@ -85,6 +85,10 @@ target_compile_options(leveret_warnings INTERFACE
 # linker would mix the two. So Leveret's copies get namespaces of their own.
 add_compile_definitions(asio=leveret_asio beast=leveret_beast)
 
+# A libstdc++ that was built for an old C library, as conda-forge's is, measures the timeouts of
+# std::condition_variable by the wall clock. Setting that clock back would prolong them all.
+add_compile_definitions(_GLIBCXX_USE_PTHREAD_COND_CLOCKWAIT=1)
+
 # Headers that nearly every file reads, parsed once. Files include what they need all the same: a build with
 # CMAKE_DISABLE_PRECOMPILE_HEADERS has to work.
 add_library(leveret_common_headers STATIC ${CMAKE_CURRENT_BINARY_DIR}/common_headers.cc)

@@ -3,6 +3,7 @@
 import os
 import struct
 import time
+from pathlib import Path
 from unittest import mock
 
 import pika
@@ -78,6 +79,19 @@ class ClockStep(BrokerCase):
         await_true(lambda: self.count("q") == 0
                    and "timestamps follow the system clock" in self.broker.log_text(),
                    self.broker.log_text)
+
+    def test_timed_waits_do_not_follow_the_wall_clock(self):
+        # Only the broker sees the step, so the kernel would end a wait by that clock at once.
+        self.step(-1000 * HOUR_S)
+        self.channel.queue_declare("q", durable=True)
+        checker, = (task for task in Path(f"/proc/{self.broker.process.pid}/task").iterdir()
+                    if (task / "comm").read_text() == "store checker\n")
+
+        def ticks():
+            return sum(map(int, (checker / "stat").read_text().rpartition(")")[2].split()[11:13]))
+        before = ticks()
+        time.sleep(0.5)
+        self.assertLess(ticks() - before, 5)
 
 
 @needs_own_broker
