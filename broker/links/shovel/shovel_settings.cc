@@ -61,9 +61,11 @@ bool is_same_vhost(const LinkUri& a, const LinkUri& b) {
 /// Returns true if every message that the shovel publishes can return to its source.
 bool feeds_itself(const ShovelEnd& from, const ShovelEnd& to) {
     const std::optional<Bytes>& to_queue = to.exchange == "" ? to.exchange_key : to.queue;
-    const bool keeps_key = !to.exchange_key || to.exchange_key == from.exchange_key.value_or("");
-    const bool is_same = from.queue ? from.queue == to_queue
-                                    : from.exchange && from.exchange == to.exchange && keeps_key;
+    // A message that is published by its original route arrives at the source again.
+    const bool keeps_exchange = !to.queue && (!to.exchange || to.exchange == from.exchange);
+    const bool keeps_key =
+        !to.exchange_key || (from.exchange && to.exchange_key == from.exchange_key.value_or(""));
+    const bool is_same = (from.queue && from.queue == to_queue) || (keeps_exchange && keeps_key);
     return is_same &&
            std::ranges::find_first_of(from.uris, to.uris, is_same_vhost) != from.uris.end();
 }

@@ -134,7 +134,8 @@ class ImportOverHttp(ManagementCase):
 
     def test_parameters_of_shovels_are_kept(self):
         shovel = {"vhost": "/", "component": "shovel", "name": "drain",
-                  "value": {"src-uri": "amqp://", "src-queue": "q", "dest-uri": "amqp://"}}
+                  "value": {"src-uri": "amqp://", "src-queue": "q", "dest-uri": "amqp://",
+                            "dest-queue": "r"}}
         self.done(204, "POST", "/definitions", {"parameters": [shovel]})
         self.assertEqual([shovel], self.get("/definitions")["parameters"])
         self.assertEqual([shovel], self.get("/parameters/shovel/%2F"))

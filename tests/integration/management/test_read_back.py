@@ -68,11 +68,15 @@ class ReadBack(ManagementCase):
         loops = ({"src-queue": "a", "dest-queue": "a"},
                  {"src-queue": "a", "dest-exchange": "", "dest-exchange-key": "a"},
                  {"src-exchange": "amq.topic", "src-exchange-key": "#",
-                  "dest-exchange": "amq.topic"})
-        self.assertEqual([400] * 3, [status(one) for one in loops])
+                  "dest-exchange": "amq.topic"},
+                 {"src-queue": "a"},
+                 {"src-exchange": "amq.topic", "src-exchange-key": "#"})
+        self.assertEqual([400] * len(loops), [status(one) for one in loops])
         self.done(201, "PUT", "/vhosts/other", {})
         self.assertEqual(201, status({**loops[0], "dest-uri": "amqp:///other"}))
         self.assertEqual(204, status({**loops[0], "src-delete-after": "queue-length"}))
+        self.assertEqual(204, status({"src-queue": "a", "dest-uri": "amqp:///other"}))
+        self.assertEqual(204, status({"src-queue": "a", "dest-exchange-key": "b"}))
 
 
 @leveret_broker.needs_own_broker
