@@ -4,6 +4,7 @@
 #include "broker/management/views/quorum_critical.h"
 #include "broker/member/cluster_member.h"
 #include "broker/node/set_aside.h"
+#include "cluster/node/lineage.h"
 
 #include <algorithm>
 #include <chrono>
@@ -37,19 +38,23 @@ std::string cluster_obstacle(
 }
 
 /// A node that returns with an empty disk is a new member. Its predecessor keeps its vote and its
-/// replicas, because only an operator knows whether the old disk may come back.
-void add_predecessors(const ClusterStatus& cluster, std::vector<std::string>& problems) {
+/// replicas, because only an operator knows whether the old disk may come back. An earlier
+/// identity of this node is no predecessor, because the repair removes it.
+void add_predecessors(
+    const ClusterStatus& cluster, cluster::NodeId self_id, std::vector<std::string>& problems) {
     const auto self = std::ranges::find(cluster.nodes, cluster.self_id, &ClusterStatus::Node::id);
     if (self == cluster.nodes.end()) return;
-    for (const ClusterStatus::Node& node : cluster.nodes) {
-        if (node.running || node.id == self->id) continue;
-        if (node.name != self->name && node.address != self->address) continue;
+    for (const cluster::NodeId id : cluster.others) {
+        const auto node =
+            std::ranges::find(cluster.nodes, cluster::to_text(id), &ClusterStatus::Node::id);
+        if (node == cluster.nodes.end() || node->running) continue;
+        if (node->name != self->name && node->address != self->address) continue;
+        if (cluster::is_other_identity(id, self_id)) continue;
         problems.push_back(
             fmt::format(
                 "this node has replaced member {0} without its data, and gets that member's "
-                "replicas "
-                "only after 'leveret ctl forget_cluster_node {0}'",
-                node.id));
+                "replicas only after 'leveret ctl forget_cluster_node {0}'",
+                node->id));
     }
 }
 
@@ -233,8 +238,7 @@ void ClusterMember::describe(NodeFacts& facts) const {
     }
     replacement_->add_problems(facts.storage_problems);
     const ClusterStatus status = server_->status();
-    // A repair removes the old member itself.
-    if (!replacement_->is_under_way()) add_predecessors(status, facts.storage_problems);
+    add_predecessors(status, core_.topology().node(), facts.storage_problems);
     facts.cannot_serve = cluster_obstacle(status, core_.topology(), has_begun_run_);
 }
 
