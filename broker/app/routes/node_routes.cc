@@ -235,7 +235,7 @@ void end_maintenance(const CallPtr& call) {
     reply_with(call, started);
 }
 
-/// Returns the settings that somebody has given for a protocol.
+/// Returns the settings of a protocol that the operator has set.
 std::map<std::string, std::string> given_settings(
     const Config& config, const std::string& protocol) {
     std::map<std::string, std::string> given;

@@ -42,7 +42,7 @@ enum class ErrorCode : std::uint8_t {
 };
 
 struct Error {
-    /// One line for whoever runs the program. std::format and streams print it.
+    /// One line for the program's operator. std::format and streams print it.
     std::string message;
     ErrorCode code = ErrorCode::other;
 
