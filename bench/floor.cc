@@ -13,6 +13,7 @@
 #include "protocol/amqp/method_frame.h"
 #include "protocol/base/assert.h"
 #include "protocol/base/owned_fd.h"
+#include "protocol/base/parse_number.h"
 
 #include <arpa/inet.h>
 #include <fcntl.h>
@@ -462,9 +463,10 @@ private:
 }  // namespace
 
 int main(int argc, char** argv) {
-    if (argc != 3) {
+    const auto port = lvt::parse_number<std::uint16_t>(argc == 3 ? argv[1] : "");
+    if (!port) {
         fmt::print(stderr, "floor PORT FILE\n");
         return 2;
     }
-    Floor(static_cast<std::uint16_t>(std::strtoul(argv[1], nullptr, 10)), argv[2]).run();
+    Floor(*port, argv[2]).run();
 }

@@ -249,7 +249,7 @@ int check_certificate_expiration(VerbContext& context) {
     const std::string within = context.options.value_or("within", "4");
     std::string unit = context.options.value_or("unit", "weeks");
     if (within == "1" && unit.ends_with('s')) unit.pop_back();
-    const double days = std::strtod(within.c_str(), nullptr) * seconds_in(unit) / 86'400;
+    const double days = parse_number<double>(within).value_or(0) * seconds_in(unit) / 86'400;
     const ControlReply report =
         health_check(context, fmt::format("certificate-expiration/{:f}/days", days));
     if (report.has_error()) return complain(context, report.error());
@@ -288,7 +288,7 @@ std::optional<ArgumentFault> check_period(const CtlOptions& options) {
     if (seconds_in(options.value_or("unit", "weeks")) == 0)
         return ArgumentFault{"--unit must be days, weeks, months or years"};
     // A period may have a fraction.
-    if (std::strtod(options.value_or("within", "4").c_str(), nullptr) > 0) return std::nullopt;
+    if (parse_number<double>(options.value_or("within", "4")) > 0) return std::nullopt;
     return check_counts(options, "within");
 }
 

@@ -40,10 +40,8 @@ std::span<const VerbOption> options_of_program(const char* argv0) {
 
 std::optional<Milliseconds> timeout_of(const std::string& text) {
     if (text == "infinity") return kNoTimeout;
-    char* end = nullptr;
-    const double seconds = std::strtod(text.c_str(), &end);
-    if (text.empty() || *end != '\0' || !std::isfinite(seconds) || seconds < 0 || seconds > 1e6)
-        return std::nullopt;
+    const double seconds = parse_number<double>(text).value_or(-1);
+    if (!std::isfinite(seconds) || seconds < 0 || seconds > 1e6) return std::nullopt;
     return Milliseconds{std::llround(seconds * 1000)};
 }
 

@@ -3,6 +3,7 @@
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
 #include "protocol/base/json_fields.h"
+#include "protocol/base/parse_number.h"
 
 #include <fmt/format.h>
 #include <poll.h>
@@ -170,14 +171,13 @@ boost::system::result<Threshold, ArgumentFault> threshold_of(
         if (!parse_information_size(value, threshold.bytes).empty()) return kBadArgument;
         return threshold;
     }
-    char* end = nullptr;
-    const double fraction = std::strtod(value.c_str(), &end);
-    if (value.empty() || *end != '\0') return kBadArgument;
-    if (memory && (fraction < 0 || fraction > 1))
+    const std::optional<double> fraction = parse_number<double>(value);
+    if (!fraction) return kBadArgument;
+    if (memory && (*fraction < 0 || *fraction > 1))
         return ArgumentFault{
             "Bad argument: The threshold should be a fraction between 0.0 and 1.0", kExitData};
-    if (!(fraction >= 0 && fraction < 1e6)) return kBadArgument;
-    threshold.fraction = fraction;
+    if (!(*fraction >= 0 && *fraction < 1e6)) return kBadArgument;
+    threshold.fraction = *fraction;
     return threshold;
 }
 

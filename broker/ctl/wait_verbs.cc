@@ -22,7 +22,6 @@ constexpr Milliseconds kWaitDefault{10'000};
 constexpr Milliseconds kAwaitNodesDefault{300'000};
 constexpr Milliseconds kAwaitQuorumDefault{120'000};
 constexpr Milliseconds kWaitPollInterval{50};
-constexpr std::size_t kCountDigitsMax = 9;
 
 /// A deadline for a polling loop.
 class PollDeadline {
@@ -167,7 +166,7 @@ std::optional<ArgumentFault> check_wait(const CtlOptions& options) {
 }
 
 int run_await_online_nodes(VerbContext& context) {
-    const std::size_t wanted = std::strtoull(context.options.args.front().c_str(), nullptr, 10);
+    const std::size_t wanted = parse_number<unsigned>(context.options.args.front()).value_or(0);
     const Milliseconds limit = context.timeout(kAwaitNodesDefault).value_or(kAwaitNodesDefault);
     context.banner(
         fmt::format(
@@ -226,11 +225,7 @@ int run_await_quorum(VerbContext& context) {
 }
 
 std::optional<ArgumentFault> check_count(const CtlOptions& options) {
-    const std::string& count = options.args.front();
-    if (!count.empty() && count.size() <= kCountDigitsMax &&
-        count.find_first_not_of("0123456789") == std::string::npos &&
-        count.find_first_not_of('0') != std::string::npos)
-        return std::nullopt;
+    if (parse_number<unsigned>(options.args.front()) > 0U) return std::nullopt;
     return ArgumentFault{"Bad argument: Argument must be a positive integer", kExitData};
 }
 

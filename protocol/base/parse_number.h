@@ -1,4 +1,4 @@
-// Parses a string that is one integer.
+// Parses a string that is one number.
 #pragma once
 
 #include <charconv>
@@ -8,11 +8,13 @@
 namespace lvt {
 
 /// Returns nothing unless all of `text` is a number that fits. It accepts no "+" and no spaces.
-template <class Integer>
-[[nodiscard]] std::optional<Integer> parse_number(std::string_view text, int base = 10) {
-    Integer number = 0;
+/// `format` is the base of an integer, or the std::chars_format of a floating-point number, which
+/// may also be "inf" or "nan".
+template <class Number, class... Format>
+[[nodiscard]] std::optional<Number> parse_number(std::string_view text, Format... format) {
+    Number number = 0;
     const char* const end = text.data() + text.size();
-    const auto [stop, error] = std::from_chars(text.data(), end, number, base);
+    const auto [stop, error] = std::from_chars(text.data(), end, number, format...);
     if (error != std::errc() || stop != end) return std::nullopt;
     return number;
 }

@@ -1,12 +1,13 @@
 #include "broker/config/syntax/erlang_parser.h"
 
+#include "protocol/base/parse_number.h"
+
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <cctype>
 #include <charconv>
 #include <cstdint>
-#include <cstdlib>
 
 namespace lvt::broker {
 namespace {
@@ -283,7 +284,9 @@ private:
         number += 'e';
         if (next() == '-' || next() == '+') number += text_[at_++];
         if (!is_digit(next())) return fail("an exponent");
-        out.text = fmt::format("{}", std::strtod((number + digits()).c_str(), nullptr));
+        const std::optional<double> value = parse_number<double>(number + digits());
+        if (!value) return fail("a smaller exponent");
+        out.text = fmt::format("{}", *value);
         return true;
     }
 

@@ -4,6 +4,7 @@
 #include "broker/sqs/wire/digest.h"
 #include "broker/sqs/wire/fields.h"
 #include "protocol/base/base64.h"
+#include "protocol/base/parse_number.h"
 #include "protocol/base/text.h"
 #include "protocol/base/utf8.h"
 
@@ -58,11 +59,10 @@ bool is_type(ByteView type) {
 }
 
 /// Requires is_number(text).
-bool is_in_range(const Bytes& text) {
-    constexpr double least = -1e128;
-    constexpr double most = 1e126;
-    const double number = std::strtod(text.c_str(), nullptr);
-    return number >= least && number <= most;
+bool is_in_range(ByteView text) {
+    if (text.starts_with('+')) text.remove_prefix(1);
+    const auto number = parse_number<long double>(text);
+    return number && *number >= -1e128L && *number <= 1e126L;
 }
 
 /// Returns whether the text is a decimal number, optionally with an exponent.
