@@ -10,5 +10,4 @@ leveret_library(leveret_amqp_client
         outbound_socket.cc
         server_greeting.cc
         spill_file.cc
-        uri_secrets.cc
     LIBRARIES leveret_net OpenSSL::SSL)

@@ -1,6 +1,5 @@
 #include "broker/config/values.h"
 
-#include "cluster/discovery/redaction.h"
 #include "cluster/outbound/address.h"
 
 #include <fmt/format.h>
@@ -198,7 +197,5 @@ Expected parse_log_level(std::string_view text, std::optional<LogLevel>& out) {
     if (expected.empty()) out = kLevels[choice];
     return expected;
 }
-
-std::string without_passwords(std::string_view text) { return discovery::without_passwords(text); }
 
 }  // namespace lvt::broker

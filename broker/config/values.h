@@ -38,7 +38,4 @@ using Expected = std::string;
 /// debug, info, notice, warning, error, critical, alert, emergency, none (empty).
 [[nodiscard]] Expected parse_log_level(std::string_view text, std::optional<LogLevel>& out);
 
-/// For showing: passwords of URLs, and of proxies without a scheme ("user:password@host:3128"), are masked.
-[[nodiscard]] std::string without_passwords(std::string_view text);
-
 }  // namespace lvt::broker

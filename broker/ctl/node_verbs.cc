@@ -1,9 +1,9 @@
 // Verbs about runtime parameters, feature flags, the log, upgrades, and a report of everything.
-#include "broker/amqp_client/uri_secrets.h"
 #include "broker/auth/password_hash.h"
 #include "broker/core/topology/vhost_parameter.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/verb.h"
+#include "cluster/outbound/uri_secrets.h"
 #include "protocol/base/json_fields.h"
 #include "protocol/base/random.h"
 

@@ -1,10 +1,10 @@
 #include "broker/ctl/run_ctl.h"
 
-#include "broker/amqp_client/uri_secrets.h"
 #include "broker/ctl/ctl_output.h"
 #include "broker/ctl/plugin_verbs.h"
 #include "broker/ctl/target_node.h"
 #include "broker/ctl/verb.h"
+#include "cluster/outbound/uri_secrets.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>

@@ -1,6 +1,7 @@
 #include "cluster/discovery/autocluster.h"
 
-#include "cluster/discovery/redaction.h"
+#include "cluster/outbound/uri_secrets.h"
+
 
 #include <fmt/format.h>
 
@@ -87,7 +88,7 @@ private:
             "environment {} is autocluster's and deprecated: write {} = {}",
             variable,
             key,
-            without_passwords(value));
+            hide_passwords(value));
         out_.push_back({std::string{variable}, key, std::move(value), std::move(advice)});
     }
 

@@ -2,8 +2,8 @@
 #include "cluster/discovery/aws_hostname.h"
 #include "cluster/discovery/aws_identity.h"
 #include "cluster/discovery/node_name.h"
-#include "cluster/discovery/redaction.h"
 #include "cluster/discovery/registry.h"
+#include "cluster/outbound/uri_secrets.h"
 #include "cluster/outbound/url.h"
 
 #include <fmt/format.h>
@@ -255,7 +255,7 @@ Result<std::unique_ptr<PeerDiscovery>> make_aws(Context context) {
             return Error{
                 ErrorKind::invalid,
                 fmt::format(
-                    "{}: expected a URL, got '{}'", settings.key(name), without_passwords(text))};
+                    "{}: expected a URL, got '{}'", settings.key(name), hide_passwords(text))};
     }
     std::vector<std::vector<std::string>> paths;
     for (const std::string& path : settings.list("hostname_paths"))

@@ -1,7 +1,7 @@
 // classic_config: the nodes stand in the configuration.
 #include "cluster/discovery/node_name.h"
-#include "cluster/discovery/redaction.h"
 #include "cluster/discovery/registry.h"
+#include "cluster/outbound/uri_secrets.h"
 
 #include <fmt/format.h>
 
@@ -34,7 +34,7 @@ Result<std::unique_ptr<PeerDiscovery>> make_classic_config(Context context) {
                 fmt::format(
                     "{}: expected rabbit@host, rabbit@host:port or host:port, got '{}'",
                     context.settings.key("nodes.$"),
-                    without_passwords(node))};
+                    hide_passwords(node))};
         if (std::ranges::find(out.candidates, *candidate) != out.candidates.end())
             context.log.log(
                 LogLevel::warning, "peer discovery: classic_config names {} twice", node);

@@ -4,8 +4,8 @@
 #include "cluster/discovery/consul_client.h"
 #include "cluster/discovery/json_access.h"
 #include "cluster/discovery/node_name.h"
-#include "cluster/discovery/redaction.h"
 #include "cluster/discovery/registry.h"
+#include "cluster/outbound/uri_secrets.h"
 
 #include <fmt/format.h>
 
@@ -331,7 +331,7 @@ Result<std::unique_ptr<PeerDiscovery>> make_consul(Context context) {
             fmt::format(
                 "{}: expected a host, got '{}'",
                 context.settings.key("host"),
-                without_passwords(context.settings.text("host")))};
+                hide_passwords(context.settings.text("host")))};
     HttpOptions http = http_options(context.formation, std::move(tls).value());
     return std::make_unique<Consul>(
         std::move(context), std::move(address).value(), std::move(http));

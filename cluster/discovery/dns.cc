@@ -1,8 +1,8 @@
 // dns: the candidates are the addresses of a name, called as their PTR records say; or host and port of SRV records.
 #include "cluster/discovery/dns_resolver.h"
 #include "cluster/discovery/node_name.h"
-#include "cluster/discovery/redaction.h"
 #include "cluster/discovery/registry.h"
+#include "cluster/outbound/uri_secrets.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -165,7 +165,7 @@ Result<std::unique_ptr<PeerDiscovery>> make_dns(Context context) {
                 fmt::format(
                     "{}: expected ADDRESS or ADDRESS:PORT, got '{}'",
                     settings.key("servers.$"),
-                    without_passwords(server))};
+                    hide_passwords(server))};
     }
     const DnsOptions options{
         .servers = settings.list("servers"), .timeout = Milliseconds{settings.integer("timeout")}};

@@ -6,8 +6,8 @@
 #include "cluster/discovery/etcd_client.h"
 #include "cluster/discovery/json_access.h"
 #include "cluster/discovery/node_name.h"
-#include "cluster/discovery/redaction.h"
 #include "cluster/discovery/registry.h"
+#include "cluster/outbound/uri_secrets.h"
 #include "cluster/outbound/url.h"
 
 #include <boost/json/parse.hpp>
@@ -252,7 +252,7 @@ Result<std::unique_ptr<PeerDiscovery>> make_etcd(Context context) {
                 fmt::format(
                     "{}: expected host:port, got '{}'",
                     settings.key("endpoints.$"),
-                    without_passwords(text))};
+                    hide_passwords(text))};
         options.endpoints.push_back(*std::move(endpoint));
     }
     if (options.endpoints.empty())

@@ -3,8 +3,8 @@
 #include "cluster/discovery/endpoint_list.h"
 #include "cluster/discovery/json_access.h"
 #include "cluster/discovery/node_name.h"
-#include "cluster/discovery/redaction.h"
 #include "cluster/discovery/registry.h"
+#include "cluster/outbound/uri_secrets.h"
 #include "cluster/outbound/url.h"
 
 #include <fmt/format.h>
@@ -288,7 +288,7 @@ Result<std::unique_ptr<PeerDiscovery>> make_marathon(Context context) {
                 fmt::format(
                     "{}: expected a URL, got '{}'",
                     settings.key("endpoints.$"),
-                    without_passwords(endpoint))};
+                    hide_passwords(endpoint))};
         while (endpoint.ends_with('/')) endpoint.pop_back();
     }
     Result<std::optional<DcosAccount>> account = account_of(settings);

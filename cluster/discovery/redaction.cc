@@ -1,5 +1,6 @@
 #include "cluster/discovery/redaction.h"
 
+#include "cluster/outbound/uri_secrets.h"
 #include "cluster/outbound/url.h"
 #include "protocol/base/text.h"
 
@@ -95,7 +96,7 @@ std::string redacted_header(std::string_view name, std::string_view value) {
 
 std::string redacted_url(std::string_view url) {
     const std::optional<Url> parts = parse_url(url);
-    std::string out = parts ? std::string{url} : without_passwords(url);
+    std::string out = parts ? std::string{url} : hide_passwords(url);
     if (parts && parts->user) {
         const auto from = static_cast<std::size_t>(parts->user->data() - url.data());
         out.replace(
@@ -104,30 +105,6 @@ std::string redacted_url(std::string_view url) {
     const std::size_t query = out.find('?');
     if (query == std::string::npos) return out;
     return out.substr(0, query) + masked(std::string_view{out}.substr(query));
-}
-
-std::string without_passwords(std::string_view text) {
-    static constexpr std::string_view kScheme = "://";
-    std::string out;
-    std::size_t begin = text.find(kScheme);
-    begin = begin == std::string_view::npos ? 0 : begin + kScheme.size();
-    out = text.substr(0, begin);
-    while (begin < text.size()) {
-        const std::size_t next = text.find(kScheme, begin);
-        const std::size_t end =
-            next == std::string_view::npos ? text.size() : next + kScheme.size();
-        const std::string_view one = text.substr(begin, end - begin);
-        begin = end;
-        const std::size_t colon = one.find(':');
-        const std::size_t at = one.rfind('@');
-        // "rabbit@host:25672" has none.
-        if (at == std::string_view::npos || colon > one.find('@')) {
-            out += one;
-            continue;
-        }
-        out.append(one.substr(0, colon + 1)).append(kMask).append(one.substr(at));
-    }
-    return out;
 }
 
 std::string redacted_body(std::string_view body, std::size_t size_max) {

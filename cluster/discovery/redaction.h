@@ -12,9 +12,6 @@ namespace lvt::discovery {
 /// The URL without its password and without the values of parameters that carry secrets.
 [[nodiscard]] std::string redacted_url(std::string_view url);
 
-/// Of a configuration, where it may be no URL at all: passwords of URLs, and of hosts without a scheme ("user:password@host:3128"), are masked.
-[[nodiscard]] std::string without_passwords(std::string_view text);
-
 /// A body in JSON or XML, or as a form, without the values of members, elements and parameters that carry secrets; control characters are blanks; at
 /// most `size_max` octets.
 [[nodiscard]] std::string redacted_body(std::string_view body, std::size_t size_max = 1024);

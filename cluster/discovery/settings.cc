@@ -1,8 +1,8 @@
 #include "cluster/discovery/settings.h"
 
 #include "cluster/discovery/http_client.h"
-#include "cluster/discovery/redaction.h"
 #include "cluster/discovery/registry.h"
+#include "cluster/outbound/uri_secrets.h"
 #include "protocol/base/assert.h"
 #include "protocol/base/parse_number.h"
 #include "protocol/base/split.h"
@@ -199,7 +199,7 @@ Result<void> Settings::take_file(const SettingSpec& spec, const StringMap& given
                     "{}: expected {}, got '{}'",
                     at->first,
                     expected,
-                    spec.secret ? "..." : without_passwords(at->second))};
+                    spec.secret ? "..." : hide_passwords(at->second))};
         Value& value = values_[target];
         if (word)
             entries.emplace_back(unescaped(*word), at->second);
@@ -249,7 +249,7 @@ Result<void> Settings::take_environment(const SettingSpec& spec, const StringMap
                 spec.environment,
                 key(spec.name),
                 expected,
-                spec.secret ? "..." : without_passwords(text))};
+                spec.secret ? "..." : hide_passwords(text))};
     values_[std::string{spec.meant.empty() ? spec.name : spec.meant}] = std::move(value);
     return {};
 }

@@ -5,6 +5,7 @@
 #include "broker/config/keys/accepted_keys.h"
 #include "broker/config/load/plugins.h"
 #include "cluster/discovery/registry.h"
+#include "cluster/outbound/uri_secrets.h"
 #include "protocol/base/parse_number.h"
 
 #include <fmt/format.h>
@@ -62,7 +63,7 @@ public:
             if (variable != environment.end() && !variable->second.empty())
                 settings_[key] = {
                     key,
-                    spec.secret ? "********" : without_passwords(variable->second),
+                    spec.secret ? "********" : hide_passwords(variable->second),
                     "environment " + variable->first};
             else if (spec.fallback && *spec.fallback != '\0')
                 add(key, spec.fallback);

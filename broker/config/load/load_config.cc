@@ -15,6 +15,7 @@
 #include "broker/config/load/references.h"
 #include "cluster/discovery/node_name.h"
 #include "cluster/discovery/settings.h"
+#include "cluster/outbound/uri_secrets.h"
 #include "protocol/base/assert.h"
 
 #include <fmt/format.h>
@@ -279,12 +280,12 @@ private:
                     given.source,
                     given.key,
                     check.expected,
-                    check.secret || given.hidden ? "..." : without_passwords(given.value),
+                    check.secret || given.hidden ? "..." : hide_passwords(given.value),
                     discovery_hint(key))};
         config().cluster_formation[key] = given.value;
         settings_[key] = {
             key,
-            check.secret || given.hidden ? "********" : without_passwords(given.value),
+            check.secret || given.hidden ? "********" : hide_passwords(given.value),
             given.source};
         return {};
     }
@@ -301,14 +302,14 @@ private:
                     given.source,
                     given.key,
                     expected,
-                    rule.secret || given.hidden ? "..." : without_passwords(given.value))};
+                    rule.secret || given.hidden ? "..." : hide_passwords(given.value))};
         if (given.value.size() > 1 && given.value.front() == '"' && given.value.back() == '"')
             warn(fmt::format(
                 "{}: {}: the double quotes are part of the value, as in RabbitMQ",
                 given.source,
                 given.key));
         const bool masked = given.hidden || (rule.secret && given.level != Level::fallback);
-        settings_[key] = {key, masked ? "********" : without_passwords(given.value), given.source};
+        settings_[key] = {key, masked ? "********" : hide_passwords(given.value), given.source};
         if (key == "management.tcp") settings_.erase("management.tcp.port");
         if (key == "loopback_users")
             std::erase_if(settings_, [](const auto& one) {

@@ -1,6 +1,7 @@
 #include "broker/config/load/login_chains.h"
 
 #include "broker/config/feature.h"
+#include "cluster/outbound/uri_secrets.h"
 
 #include <fmt/format.h>
 
@@ -108,7 +109,7 @@ std::string shown_login_value(const Assignment& given) {
         given.hidden || std::ranges::any_of(kSecretWords, is_in_key) ||
         given.key.ends_with("ssl_options.key") ||
         (given.key.ends_with("_bind") && given.value != "anon" && given.value != "as_user");
-    return is_secret ? "********" : without_passwords(given.value);
+    return is_secret ? "********" : hide_passwords(given.value);
 }
 
 }  // namespace lvt::broker

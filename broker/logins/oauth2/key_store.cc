@@ -2,6 +2,7 @@
 
 #include "broker/config/values.h"
 #include "broker/logins/oauth2/jwt.h"
+#include "cluster/outbound/uri_secrets.h"
 #include "protocol/base/json_fields.h"
 #include "protocol/base/log_text.h"
 
@@ -126,7 +127,7 @@ void KeyStore::on_discovery(Result<Bytes> body) {
         finish_fetch(
             Error{
                 ErrorKind::io,
-                fmt::format("{}: {}", without_passwords(provider_.discovery_url), why)});
+                fmt::format("{}: {}", hide_passwords(provider_.discovery_url), why)});
     };
     if (body.has_error()) return fail(body.error().message);
     const auto document = parse_json_object(*body);
@@ -143,7 +144,7 @@ void KeyStore::on_discovery(Result<Bytes> body) {
 }
 
 void KeyStore::fetch_key_set(const std::string& url) {
-    get(url, [this, shown = log_text(without_passwords(url))](const Result<Bytes>& body) {
+    get(url, [this, shown = log_text(hide_passwords(url))](const Result<Bytes>& body) {
         Result<SigningKeys> keys = body.has_value() ? parse_key_set(*body) : body.error();
         if (keys.has_value()) return finish_fetch(std::move(keys));
         finish_fetch(Error{ErrorKind::io, fmt::format("{}: {}", shown, keys.error().message)});

@@ -3,6 +3,7 @@
 #include "broker/config/host/text_file.h"
 #include "broker/config/syntax/conf_file.h"
 #include "broker/config/values.h"
+#include "cluster/outbound/uri_secrets.h"
 #include "protocol/base/split.h"
 #include "protocol/base/text.h"
 
@@ -53,7 +54,7 @@ struct KeyTree {
     Result<void> check(const Expected& expected) const {
         if (expected.empty()) return {};
         return fault(
-            fmt::format("expected {}, got '{}'", expected, without_passwords(setting->value)));
+            fmt::format("expected {}, got '{}'", expected, hide_passwords(setting->value)));
     }
     Result<void> read(bool& out) {
         return value() ? check(parse_boolean(setting->value, out)) : Result<void>();

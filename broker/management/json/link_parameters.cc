@@ -1,6 +1,5 @@
 #include "broker/management/json/link_parameters.h"
 
-#include "broker/amqp_client/uri_secrets.h"
 #include "broker/core/api/direct_login.h"
 #include "broker/core/api/nested_json.h"
 #include "broker/core/core.h"
@@ -8,6 +7,7 @@
 #include "broker/core/topology/topology.h"
 #include "broker/links/link_kinds.h"
 #include "broker/links/runtime/link_access.h"
+#include "cluster/outbound/uri_secrets.h"
 
 #include <boost/json/serialize.hpp>
 #include <fmt/format.h>

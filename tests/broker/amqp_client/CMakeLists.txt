@@ -1,3 +1,3 @@
 leveret_test(amqp_client_test
-    SOURCES amqp_url_test.cc frame_input_test.cc uri_secrets_test.cc
+    SOURCES amqp_url_test.cc frame_input_test.cc
     LIBRARIES leveret_amqp_client)

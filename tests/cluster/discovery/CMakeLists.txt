@@ -1,5 +1,6 @@
 leveret_test(discovery_test
     SOURCES
+        ../outbound/uri_secrets_test.cc
         ../outbound/url_test.cc
         autocluster_test.cc
         aws_test.cc

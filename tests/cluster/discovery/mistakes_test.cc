@@ -35,7 +35,7 @@ TEST_P(Mistakes, AreNamedWithoutThePasswordInThem) {
     ASSERT_TRUE(made.has_error());
     const std::string& said = made.error().message;
     EXPECT_NE(said.find(key.substr(0, key.rfind('.'))), std::string::npos) << said;
-    EXPECT_NE(said.find(":********@"), std::string::npos) << said;
+    EXPECT_NE(said.find(":******@"), std::string::npos) << said;
     EXPECT_EQ(said.find("s3cret"), std::string::npos) << said;
 }
 

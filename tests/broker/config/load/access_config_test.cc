@@ -316,7 +316,7 @@ TEST_F(AccessConfig, PasswordsInUrlsAreMasked) {
     EXPECT_EQ(format_settings(config, false).find("s3cret"), std::string::npos);
     EXPECT_EQ(
         setting(config, "cluster_formation.proxy.http_proxy"),
-        "http://user:********@proxy:3128 from --set");
+        "http://user:******@proxy:3128 from --set");
     EXPECT_EQ(
         setting(config, "cluster_formation.classic_config.nodes.1"), "rabbit@a:25672 from --set");
     EXPECT_EQ(

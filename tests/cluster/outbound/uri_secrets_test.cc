@@ -1,10 +1,10 @@
-#include "broker/amqp_client/uri_secrets.h"
+#include "cluster/outbound/uri_secrets.h"
 
 #include <gtest/gtest.h>
 
 #include <random>
 
-namespace lvt::broker {
+namespace lvt {
 namespace {
 
 TEST(UriSecrets, HidesEveryPassword) {
@@ -16,6 +16,9 @@ TEST(UriSecrets, HidesEveryPassword) {
         {"amqp://u:p@s?w@h?certfile=a@b", "amqp://u:******@h?certfile=a@b"},
         {"amqp://u:p?w=x@h", "amqp://u:******@h"},
         {"amqp://a:b@h?depth=1 amqps://c:d@i", "amqp://a:******@h?depth=1 amqps://c:******@i"},
+        {"amqp://u:p\"w@h", "amqp://u:******@h"},
+        {"http://a:b@h:1,https://c:d@i", "http://a:******@h:1,https://c:******@i"},
+        {"u:p w\"@proxy:3128", "u:******@proxy:3128"},
         {"amqp://u:p/w?#@h", "amqp://u:******@h"},
         {"amqps://h?password=a@b&depth=1&password=c",
          "amqps://h?password=******&depth=1&password=******"},
@@ -33,6 +36,9 @@ TEST(UriSecrets, LeavesUrisWithoutAPassword) {
           "amqp://",
           "amqp:///a:b@c",
           "amqp://u@h:1",
+          "rabbit@a:25672,rabbit@b:25672",
+          R"({"user":"a@b"})",
+          "add_user a:b c@d",
           "amqp://h:1?certfile=a@b",
           "amqp://[::1]/a@b"})
         EXPECT_EQ(hide_passwords(text), text);
@@ -60,4 +66,4 @@ TEST(UriSecrets, TakesAnyText) {
 }
 
 }  // namespace
-}  // namespace lvt::broker
+}  // namespace lvt

@@ -1,22 +1,27 @@
-#include "broker/amqp_client/uri_secrets.h"
+#include "cluster/outbound/uri_secrets.h"
 
 #include <algorithm>
 
-namespace lvt::broker {
+namespace lvt {
 namespace {
 
-bool starts_amqp_uri(ByteView text) {
-    return text.starts_with("amqp://") || text.starts_with("amqps://");
+bool starts_uri(ByteView text) {
+    constexpr ByteView kSchemes[] = {"amqp://", "amqps://", "http://", "https://"};
+    return std::ranges::any_of(kSchemes, [&](ByteView one) { return text.starts_with(one); });
 }
 
 /// Returns the text with each URI replaced by `change(uri)`. A URI includes its scheme.
 template <class Change>
 Bytes with_changed_uris(ByteView text, const Change& change) {
+    const std::size_t colon = text.find(':');
+    if (!text.contains("://") && text.find_first_of(":@\" ") == colon) return change(text);
+    const bool has_quoted_uris = text.find('"') < colon;
     Bytes out;
     for (std::size_t mark = text.find("://"); mark != ByteView::npos; mark = text.find("://")) {
         const std::size_t begin = text.rfind('"', mark) + 1;
         std::size_t end = mark;
-        while (end < text.size() && text[end] != '"' && !starts_amqp_uri(text.substr(end)))
+        while (end < text.size() && !(has_quoted_uris && text[end] == '"') &&
+               !starts_uri(text.substr(end)))
             end += text[end] == '\\' ? 2U : 1U;
         end = std::min(end, text.size());
         out.append(text.substr(0, begin)).append(change(text.substr(begin, end - begin)));
@@ -45,7 +50,7 @@ std::size_t end_of_credentials(ByteView uri, std::size_t begin) {
 
 Bytes hidden_uri(ByteView uri) {
     Bytes out(uri);
-    const std::size_t begin = uri.find("://") + 3;
+    const std::size_t begin = uri.contains("://") ? uri.find("://") + 3 : 0;
     const std::size_t colon = uri.find(':', begin);
     if (const std::size_t at = end_of_credentials(uri, begin); at != ByteView::npos && colon < at)
         out.replace(colon + 1, at - colon - 1, kHiddenPassword);
@@ -85,4 +90,4 @@ std::optional<Bytes> restore_passwords(ByteView text, ByteView stored) {
     return out;
 }
 
-}  // namespace lvt::broker
+}  // namespace lvt
