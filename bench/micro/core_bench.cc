@@ -15,8 +15,8 @@ constexpr std::size_t kBatch = 256;
 /// One session with one consumer on one queue, in memory.
 class CoreBench {
 public:
-    explicit CoreBench(bool no_ack) : core_(CoreOptions{}, 1, random_, log_), no_ack_(no_ack) {
-        (void)core_.finish_recovery(storage::Lsn{}, time_);
+    explicit CoreBench(bool no_ack) : no_ack_(no_ack) {
+        (void)core_->finish_recovery(storage::Lsn{}, time_);
         LoginRequest login;
         login.principal = Principal{"guest"};
         commands_.emplace_back(Login{kSession, std::move(login)});
@@ -48,8 +48,8 @@ public:
 
     /// Hands the commands in and answers as a lane does: everything delivered is encoded, and settled unless no_ack.
     std::size_t turn() {
-        core_.apply(0, commands_, time_);
-        TurnOutput& out = core_.end_turn(time_);
+        core_->apply(0, commands_, time_);
+        TurnOutput& out = core_->end_turn(time_);
         std::uint64_t bytes = 0;
         std::size_t delivered = 0;
         DeliveryIndex first = 0;
@@ -73,7 +73,7 @@ private:
     SeededRandom random_{1};
     NullLogSink log_;
     Time time_{Milliseconds{1'000'000}, Milliseconds{1'700'000'000'000}};
-    Core core_;
+    std::unique_ptr<Core> core_ = Core::create(CoreOptions{}, 1, random_, log_);
     bool no_ack_;
     MessagePool pool_;
     CommandBatch commands_;

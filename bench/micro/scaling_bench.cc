@@ -17,8 +17,8 @@ constexpr ChannelId kWork{kChannels + 1};
 /// A core without a store, and one client.
 class Scene {
 public:
-    explicit Scene(std::size_t size) : size_(size), core_(CoreOptions{}, 1, random_, log_) {
-        (void)core_.finish_recovery(storage::Lsn{}, time_);
+    explicit Scene(std::size_t size) : size_(size) {
+        (void)core_->finish_recovery(storage::Lsn{}, time_);
         LoginRequest login;
         login.principal = Principal{"guest"};
         run(Login{kClient, std::move(login)});
@@ -104,8 +104,8 @@ private:
     template <class Command>
     void run(Command command) {
         commands_.emplace_back(std::move(command));
-        core_.apply(0, commands_, time_);
-        TurnOutput& out = core_.end_turn(time_);
+        core_->apply(0, commands_, time_);
+        TurnOutput& out = core_->end_turn(time_);
         for (const LaneEffect& effect : out.effects[0]) {
             if (const auto* const delivery = std::get_if<Deliver>(&effect))
                 commands_.emplace_back(DeliveriesTaken{kClient, delivery->message->charge()});
@@ -121,7 +121,7 @@ private:
     NullLogSink log_;
     Time time_{Milliseconds{1'000'000}, Milliseconds{1'700'000'000'000}};
     MessagePool pool_;
-    Core core_;
+    std::unique_ptr<Core> core_ = Core::create(CoreOptions{}, 1, random_, log_);
     CommandBatch commands_;
     Bytes type_;
     Bytes failure_;

@@ -8,142 +8,9 @@
 
 namespace lvt::broker {
 
-Core::Core(CoreOptions options, std::size_t lanes, Random& random, LogSink& log)
-    : state_(std::make_unique<CoreState>(std::move(options), lanes, random, log)) {}
-Core::~Core() = default;
-
-void Core::set_node(ClusterNode node) { state_->set_node(node); }
-storage::RecoveryVisitor& Core::recovery(storage::Lsn copied) {
-    state_->recovery().set_copied(copied);
-    return state_->recovery();
-}
-Result<void> Core::finish_recovery(storage::Lsn last, Time now) {
-    return state_->finish_recovery(last, now);
-}
-void Core::apply(LaneIndex lane, CommandBatch& batch, Time now) { state_->apply(lane, batch, now); }
-void Core::administer(AdminId id, AdminRequest& request, Time now) {
-    state_->administer(id, request, now);
-}
-const Topology& Core::topology() const { return state_->topology(); }
-void Core::on_login(LaneIndex lane, SessionId session, LoginResult result, Time now) {
-    state_->on_login(lane, session, std::move(result), now);
-}
-void Core::on_access(const AccessCheck& check, AccessAnswer answer, Time now) {
-    state_->on_access(check, std::move(answer), now);
-}
-const Bytes* Core::find_password_hash(ByteView user) const {
-    const User* const found = topology().find_user(user);
-    return found ? &found->password_hash : nullptr;
-}
-void Core::on_durable(storage::Lsn lsn, Time now) { state_->on_durable(lsn, now); }
-void Core::on_read(LoadedBatch batch, Time now) { state_->on_read(std::move(batch), now); }
-void Core::on_page(LoadedPage page, Time now) { state_->on_page(std::move(page), now); }
-void Core::on_pages_settled(std::uint64_t bytes, Time) { state_->on_pages_settled(bytes); }
-void Core::on_want_snapshot(storage::Lsn, Time) { state_->on_want_snapshot(); }
-std::optional<cluster::LogStore> Core::take_group_log() {
-    return state_->recovery().take_group_log();
-}
-void Core::store_group(GroupRecord record, Time now) {
-    state_->store_group(std::move(record), now);
-}
-void Core::on_retired(storage::Lsn last, Time) { state_->on_retired(last); }
-void Core::on_alarm(AlarmState alarm, Time now) { state_->on_alarm(alarm, now); }
-void Core::relieve_memory(std::uint64_t excess_bytes, bool persists, Time now) {
-    state_->relieve_memory(excess_bytes, persists, now);
-}
-void Core::set_refuses_clients(bool refuses, Time now) {
-    state_->set_refuses_clients(refuses, now);
-}
-void Core::free_sparse_chunks() { state_->free_sparse_chunks(); }
-void Core::set_pinned_bytes_max(std::uint64_t bytes) { state_->set_pinned_bytes_max(bytes); }
-bool Core::renew_disk_credit(std::uint64_t unreserved_bytes) {
-    return state_->renew_disk_credit(unreserved_bytes);
-}
-void Core::on_disk_credit(Time now) { state_->on_disk_credit(now); }
-bool Core::reserve_memory(MemoryShare& share, std::uint64_t bytes, std::uint64_t spare_bytes) {
-    return state_->reserve_memory(share, bytes, spare_bytes);
-}
-void Core::on_committed(const std::vector<ClusterEntry>& entries, Time now) {
-    state_->on_committed(entries, now);
-}
-void Core::on_group_message(cluster::Message message, Time now) {
-    state_->on_group_message(std::move(message), now);
-}
-Result<void> Core::on_installed(std::uint64_t index, ByteView state, Time now) {
-    return state_->on_installed(index, state, now);
-}
-ClusterState Core::cluster_state() const { return state_->cluster_state(); }
-void Core::on_leading(Time now) { state_->on_leading(now); }
-void Core::note_voters(std::vector<cluster::NodeId> voters) {
-    state_->note_voters(std::move(voters));
-}
-void Core::hold_shards() { state_->hold_shards(); }
-void Core::on_joined(Time now) { state_->on_joined(now); }
-void Core::on_peer_up(cluster::NodeId peer, ByteView name, Time now) {
-    state_->on_peer_up(peer, name, now);
-}
-void Core::on_peer_down(cluster::NodeId peer, bool gone, Time now) {
-    state_->on_peer_down(peer, gone, now);
-}
-Result<void> Core::on_peer_batch(cluster::NodeId peer, ByteView batch, Time now) {
-    return state_->on_peer_batch(peer, batch, now);
-}
-void Core::name_peer(cluster::NodeId peer, ByteView name) { state_->name_peer(peer, name); }
-void Core::relay(cluster::NodeId peer, Bytes bytes) { state_->relay(peer, std::move(bytes)); }
-void Core::on_timer(Time now) { state_->on_timer(now); }
-TurnOutput& Core::end_turn(Time now) { return state_->end_turn(now); }
-std::optional<Milliseconds> Core::next_deadline() const { return state_->next_deadline(); }
-bool Core::has_work_left() const { return state_->has_work_left(); }
-std::size_t Core::read_bytes_max() const { return state_->read_bytes_max(); }
-void Core::begin_stop(Time now) { state_->begin_stop(now); }
-bool Core::stopped() const { return state_->stopped(); }
-bool Core::set_tracing(ByteView vhost, bool on) { return state_->set_tracing(vhost, on); }
-BrokerReading Core::stats() const { return state_->stats(); }
-ObjectTotals Core::object_totals() const { return state_->object_totals(); }
-AlarmState Core::alarm() const { return state_->alarm(); }
-const StorageFindings& Core::findings() const { return state_->context().findings; }
-Milliseconds Core::message_time(Time now) const { return state_->context().clock.at(now); }
-void Core::hold_message_clock() { state_->context().clock.hold(); }
-void Core::set_message_time(Milliseconds time, Time now) {
-    CoreContext& core = state_->context();
-    core.now = now;
-    core.clock.steer(time, now);
-    core.topology.for_each_queue([&](Queue& queue) {
-        if (queue.needs_limit_checks) core.list_to_run(queue);
-    });
-}
-const BrokerStats& Core::counters() const { return state_->counters(); }
-const DeprecatedUses& Core::deprecated_uses() const { return state_->deprecated_uses(); }
-const RabbitMqFeatures& Core::features() const { return state_->features(); }
-
-const std::set<Bytes>& Core::loopback_users() const { return state_->loopback_users(); }
-CoreStatus Core::status() const { return state_->status(); }
-
-std::uint64_t Core::memory_bytes() const { return state_->memory_bytes(); }
-const MessageGauge& Core::message_gauge() const { return state_->context().message_bytes; }
-Core::IncomingBytes Core::incoming_bytes() const {
-    const CoreContext& core = state_->context();
-    return {core.deferred_bytes, core.commits.unsynced_bytes()};
-}
-std::vector<QueueListing> Core::list_queues(ByteView vhost) const {
-    return state_->list_queues(vhost);
-}
-const std::vector<std::vector<std::unique_ptr<SessionState>>>& Core::sessions() const {
-    return state_->sessions();
-}
-std::unordered_map<std::uint64_t, std::uint64_t> Core::unconfirmed() const {
-    return state_->unconfirmed();
-}
-std::vector<Bytes> Core::list_vhosts() const {
-    std::vector<Bytes> out;
-    for (const auto& [name, vhost] : state_->topology().vhosts()) out.push_back(name);
-    return out;
-}
-std::vector<ShardStatus> Core::shard_status() const { return state_->shard_status(); }
-std::vector<UserListing> Core::list_users() const {
-    std::vector<UserListing> out;
-    for (const auto& [name, user] : state_->topology().users()) out.push_back({name, user.tags});
-    return out;
+std::unique_ptr<Core> Core::create(
+    CoreOptions options, std::size_t lanes, Random& random, LogSink& log) {
+    return std::make_unique<CoreState>(std::move(options), lanes, random, log);
 }
 
 CoreState::CoreState(CoreOptions options, std::size_t lanes, Random& random, LogSink& log)
@@ -179,6 +46,14 @@ void CoreState::store_group(GroupRecord record, Time now) {
 
 ClusterState CoreState::cluster_state() const {
     return {core_.topology.applied().index, encode_cluster_state(core_.topology)};
+}
+
+void CoreState::set_message_time(Milliseconds time, Time now) {
+    core_.now = now;
+    core_.clock.steer(time, now);
+    core_.topology.for_each_queue([&](Queue& queue) {
+        if (queue.needs_limit_checks) core_.list_to_run(queue);
+    });
 }
 
 void CoreState::note_input(Time now) {

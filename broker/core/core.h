@@ -3,6 +3,8 @@
 // A deterministic state machine: commands with the time stamped in -> state and effects. It knows no socket, no file and no
 // thread; every method is called from one thread. A turn is one or more of apply() and the on_...() calls, then
 // end_turn(), whose output the driver carries out and clears.
+//
+// CoreState is the only implementation. The interface keeps the components' headers from its users.
 #pragma once
 
 #include "broker/core/admin/stats_reading.h"
@@ -27,7 +29,6 @@
 namespace lvt::broker {
 
 class CoreObserver;
-class CoreState;
 class MemoryShare;
 class Topology;
 struct AccessAnswer;
@@ -38,180 +39,182 @@ struct PendingWork;
 
 class Core {
 public:
-    /// `random` and `log` must outlive it.
-    Core(CoreOptions options, std::size_t lanes, Random& random, LogSink& log);
-    ~Core();
+    /// `random` and `log` must outlive the core.
+    static std::unique_ptr<Core> create(
+        CoreOptions options, std::size_t lanes, Random& random, LogSink& log);
+    virtual ~Core() = default;
     Core(const Core&) = delete;
     Core& operator=(const Core&) = delete;
 
     /// Before recovery, where the broker belongs to a cluster.
-    void set_node(ClusterNode node);
+    virtual void set_node(ClusterNode node) = 0;
 
     /// For DurableStore::recover(), before anything else, where CoreOptions::durable. Commits up to `copied` are those of another node: nothing
     /// of its cluster is taken from them.
-    storage::RecoveryVisitor& recovery(storage::Lsn copied = {});
+    virtual storage::RecoveryVisitor& recovery(storage::Lsn copied = {}) = 0;
     /// `last` as recover() answered. Makes the default virtual host and user on a blank start. Also needed without a store.
-    Result<void> finish_recovery(storage::Lsn last, Time now);
+    virtual Result<void> finish_recovery(storage::Lsn last, Time now) = 0;
 
     /// Consumes the commands; the batch is empty afterwards.
-    void apply(LaneIndex lane, CommandBatch& batch, Time now);
+    virtual void apply(LaneIndex lane, CommandBatch& batch, Time now) = 0;
 
     /// Answered once, in TurnOutput::answers: when what it changed is durable. The request is consumed.
-    void administer(AdminId id, AdminRequest& request, Time now);
+    virtual void administer(AdminId id, AdminRequest& request, Time now) = 0;
 
     /// Takes the Authenticator's result for an entry of TurnOutput::logins.
-    void on_login(LaneIndex lane, SessionId session, LoginResult result, Time now);
+    virtual void on_login(LaneIndex lane, SessionId session, LoginResult result, Time now) = 0;
     /// Takes the decider's answer to an entry of TurnOutput::access_checks.
-    void on_access(const AccessCheck& check, AccessAnswer answer, Time now);
+    virtual void on_access(const AccessCheck& check, AccessAnswer answer, Time now) = 0;
     /// Returns null if the user does not exist.
-    const Bytes* find_password_hash(ByteView user) const;
+    virtual const Bytes* find_password_hash(ByteView user) const = 0;
 
-    void on_durable(storage::Lsn lsn, Time now);
-    void on_read(LoadedBatch batch, Time now);
-    void on_page(LoadedPage page, Time now);
-    void on_pages_settled(std::uint64_t bytes, Time now);
-    void on_want_snapshot(storage::Lsn last, Time now);
-    void on_retired(storage::Lsn last, Time now);
-    void on_alarm(AlarmState alarm, Time now);
+    virtual void on_durable(storage::Lsn lsn, Time now) = 0;
+    virtual void on_read(LoadedBatch batch, Time now) = 0;
+    virtual void on_page(LoadedPage page, Time now) = 0;
+    virtual void on_pages_settled(std::uint64_t bytes, Time now) = 0;
+    virtual void on_want_snapshot(storage::Lsn last, Time now) = 0;
+    virtual void on_retired(storage::Lsn last, Time now) = 0;
+    virtual void on_alarm(AlarmState alarm, Time now) = 0;
     /// Frees what memory it can during a memory alarm. If the alarm `persists`, it also rolls back
     /// a transaction that keeps the process `excess_bytes` above the watermark.
-    void relieve_memory(std::uint64_t excess_bytes, bool persists, Time now);
+    virtual void relieve_memory(std::uint64_t excess_bytes, bool persists, Time now) = 0;
     /// Suspends x-expires while an operator keeps all clients out.
-    void set_refuses_clients(bool refuses, Time now);
+    virtual void set_refuses_clients(bool refuses, Time now) = 0;
     /// Frees the memory that a few waiting messages pin, if that is much. It is cheap otherwise.
-    void free_sparse_chunks();
+    virtual void free_sparse_chunks() = 0;
     /// Replaces CoreOptions::pinned_bytes_max.
-    void set_pinned_bytes_max(std::uint64_t bytes);
+    virtual void set_pinned_bytes_max(std::uint64_t bytes) = 0;
     /// Takes DurableStore::check_space(), between two turns. Once it has been called, it must be
     /// called regularly. Returns true if on_disk_credit() must follow.
-    bool renew_disk_credit(std::uint64_t unreserved_bytes);
+    virtual bool renew_disk_credit(std::uint64_t unreserved_bytes) = 0;
     /// Reports the credit to the other nodes, and resumes the publishers that wait for it.
-    void on_disk_credit(Time now);
+    virtual void on_disk_credit(Time now) = 0;
     /// Charges `bytes` like a definition until `share` ends, if `spare_bytes` more would fit too.
     /// Otherwise it returns false. The share must not outlive the core.
-    bool reserve_memory(MemoryShare& share, std::uint64_t bytes, std::uint64_t spare_bytes);
-    AlarmState alarm() const;
-    const StorageFindings& findings() const;
+    virtual bool reserve_memory(
+        MemoryShare& share, std::uint64_t bytes, std::uint64_t spare_bytes) = 0;
+    virtual AlarmState alarm() const = 0;
+    virtual const StorageFindings& findings() const = 0;
 
     /// Returns the clock that measures TTLs and delays (MessageClock).
-    Milliseconds message_time(Time now) const;
+    virtual Milliseconds message_time(Time now) const = 0;
     /// Suspends the queues that depend on that clock until set_message_time() is called.
-    void hold_message_clock();
-    void set_message_time(Milliseconds time, Time now);
+    virtual void hold_message_clock() = 0;
+    virtual void set_message_time(Milliseconds time, Time now) = 0;
 
     /// Returns the clock that measures x-expires, ack timeouts and dead-letter retries.
-    Milliseconds elapsed(Time now) const;
+    virtual Milliseconds elapsed(Time now) const = 0;
 
     // The test kit uses the following functions (core_observation.cc).
 
     /// Also makes all times of messages and queues follow Time::wall, which the kit controls.
     /// Requires that recovery has not begun.
-    void set_observer(CoreObserver& observer);
+    virtual void set_observer(CoreObserver& observer) = 0;
     /// Makes every queue check its deadlines and arm its timer anew, and starts a commit of all
     /// changes. The turn must end with the same `now`.
-    void catch_up(Time now);
-    PendingWork pending_work() const;
+    virtual void catch_up(Time now) = 0;
+    virtual PendingWork pending_work() const = 0;
 
-    // Topology that the nodes of a cluster share (core_cluster.cc). TurnOutput::proposals goes to the metadata group.
+    // Topology that the nodes of a cluster share. TurnOutput::proposals goes to the metadata group.
 
     /// The group's log as recovered; nothing where the store knows of none. Once.
-    std::optional<cluster::LogStore> take_group_log();
+    virtual std::optional<cluster::LogStore> take_group_log() = 0;
     /// Into the next commit; TurnOutput::group_stored tells when it is durable. Tickets ascend.
-    void store_group(GroupRecord record, Time now);
+    virtual void store_group(GroupRecord record, Time now) = 0;
 
     /// What the group has agreed on, in its order; what is in the state already is passed over.
-    void on_committed(const std::vector<ClusterEntry>& entries, Time now);
+    virtual void on_committed(const std::vector<ClusterEntry>& entries, Time now) = 0;
     /// The group's state up to `index` as another node gave it, in place of what is here, unless that is as new. corrupt.
-    Result<void> on_installed(std::uint64_t index, ByteView state, Time now);
+    virtual Result<void> on_installed(std::uint64_t index, ByteView state, Time now) = 0;
     /// As cluster_state() of another node gets it.
-    ClusterState cluster_state() const;
+    virtual ClusterState cluster_state() const = 0;
     /// This node leads the group: it founds the cluster's state where nobody has.
-    void on_leading(Time now);
+    virtual void on_leading(Time now) = 0;
     /// Takes the members that count for a majority.
-    void note_voters(std::vector<cluster::NodeId> voters);
+    virtual void note_voters(std::vector<cluster::NodeId> voters) = 0;
     /// Keeps the recovered replicas from running their queues until on_joined(), and lets them stand
     /// for election late. They may refer to definitions that a restored cluster has lost.
-    void hold_shards();
+    virtual void hold_shards() = 0;
     /// Its state is as new as the cluster's, for the first time: what its last process left behind is cleared away.
-    void on_joined(Time now);
+    virtual void on_joined(Time now) = 0;
 
     /// Of a shard's group at another node.
-    void on_group_message(cluster::Message message, Time now);
+    virtual void on_group_message(cluster::Message message, Time now) = 0;
 
     // Queues that live at other nodes (Peers). TurnOutput::peers goes out on the streams.
 
     /// A stream to the node begins: nothing of an earlier one comes any more. `name`: "rabbit@h".
-    void on_peer_up(cluster::NodeId peer, ByteView name, Time now);
+    virtual void on_peer_up(cluster::NodeId peer, ByteView name, Time now) = 0;
     /// It has ended, and what was on its way may be lost. `gone`: the other process is, and not only out of reach.
-    void on_peer_down(cluster::NodeId peer, bool gone, Time now);
+    virtual void on_peer_down(cluster::NodeId peer, bool gone, Time now) = 0;
     /// What came on it, one batch. Where it makes no sense, the stream has ended here and must be closed.
-    Result<void> on_peer_batch(cluster::NodeId peer, ByteView batch, Time now);
+    virtual Result<void> on_peer_batch(cluster::NodeId peer, ByteView batch, Time now) = 0;
     /// For error texts, before the first stream to it.
-    void name_peer(cluster::NodeId peer, ByteView name);
+    virtual void name_peer(cluster::NodeId peer, ByteView name) = 0;
     /// Sends bytes that appear in the other node's TurnOutput::relayed, in order, and not before
     /// that node knows the definitions that this one knows now.
-    void relay(cluster::NodeId peer, Bytes bytes);
+    virtual void relay(cluster::NodeId peer, Bytes bytes) = 0;
 
     /// When next_deadline() has come; calls that are early do no harm.
-    void on_timer(Time now);
+    virtual void on_timer(Time now) = 0;
 
-    TurnOutput& end_turn(Time now);
+    virtual TurnOutput& end_turn(Time now) = 0;
 
     /// The last turn had no room for all that is to do: on_timer() is to come as soon as others have had their turn.
-    bool has_work_left() const;
+    virtual bool has_work_left() const = 0;
     /// Monotonic; nothing where no timer is armed. 0 where has_work_left().
-    std::optional<Milliseconds> next_deadline() const;
+    virtual std::optional<Milliseconds> next_deadline() const = 0;
     /// The most that a lane is to read from a socket at once: less while consumers that ack have a backlog before them, so that a
     /// publisher leaves them their share of the turns. As of the last turn.
-    std::size_t read_bytes_max() const;
+    virtual std::size_t read_bytes_max() const = 0;
 
     /// Ends all sessions with 320 CONNECTION_FORCED and writes what a clean stop leaves. Go on feeding commands and durable events
     /// until stopped().
-    void begin_stop(Time now);
-    bool stopped() const;
+    virtual void begin_stop(Time now) = 0;
+    virtual bool stopped() const = 0;
 
     /// Turns the firehose of a virtual host on or off (trace_on, trace_off). False where there is none of that name.
-    bool set_tracing(ByteView vhost, bool on);
+    virtual bool set_tracing(ByteView vhost, bool on) = 0;
 
-    CoreStatus status() const;
+    virtual CoreStatus status() const = 0;
     /// Returns the sum of the memory that the core's budgets count: messages, definitions, clients,
     /// commits and the shards' logs. A message that two of them hold counts twice.
-    std::uint64_t memory_bytes() const;
+    virtual std::uint64_t memory_bytes() const = 0;
     /// The pools of lanes and of reads from disk must count in this gauge. Any thread may call it.
-    const MessageGauge& message_gauge() const;
+    virtual const MessageGauge& message_gauge() const = 0;
     struct IncomingBytes {
         /// These publishes wait in their channels.
         std::uint64_t deferred = 0;
         std::uint64_t unsynced = 0;
     };
-    IncomingBytes incoming_bytes() const;
+    virtual IncomingBytes incoming_bytes() const = 0;
     /// message_stats, queue totals and churn of the whole broker. O(virtual hosts).
-    BrokerReading stats() const;
-    ObjectTotals object_totals() const;
+    virtual BrokerReading stats() const = 0;
+    virtual ObjectTotals object_totals() const = 0;
     /// What only metrics show. Until the core is gone.
-    const BrokerStats& counters() const;
+    virtual const BrokerStats& counters() const = 0;
     /// The result is valid until the next turn.
-    const DeprecatedUses& deprecated_uses() const;
-    const RabbitMqFeatures& features() const;
-    const std::set<Bytes>& loopback_users() const;
+    virtual const DeprecatedUses& deprecated_uses() const = 0;
+    virtual const RabbitMqFeatures& features() const = 0;
+    virtual const std::set<Bytes>& loopback_users() const = 0;
     /// An empty result where there is no such virtual host.
-    std::vector<QueueListing> list_queues(ByteView vhost) const;
+    virtual std::vector<QueueListing> list_queues(ByteView vhost) const = 0;
     /// By lane and slot; null where none is. Until the next turn.
-    const std::vector<std::vector<std::unique_ptr<SessionState>>>& sessions() const;
+    virtual const std::vector<std::vector<std::unique_ptr<SessionState>>>& sessions() const = 0;
     /// How many publishes of each channel wait for their confirm, by ChannelState::incarnation.
-    std::unordered_map<std::uint64_t, std::uint64_t> unconfirmed() const;
+    virtual std::unordered_map<std::uint64_t, std::uint64_t> unconfirmed() const = 0;
     /// Of the shards that this node keeps.
-    std::vector<ShardStatus> shard_status() const;
-    std::vector<Bytes> list_vhosts() const;
-    std::vector<UserListing> list_users() const;
+    virtual std::vector<ShardStatus> shard_status() const = 0;
+    virtual std::vector<Bytes> list_vhosts() const = 0;
+    virtual std::vector<UserListing> list_users() const = 0;
     /// All definitions, for listings of them. Until the next turn.
-    const Topology& topology() const;
+    virtual const Topology& topology() const = 0;
     /// Asserts the invariants that cost too much to check in every turn. The simulations call it
     /// between turns.
-    void check_invariants() const;
+    virtual void check_invariants() const = 0;
 
-private:
-    std::unique_ptr<CoreState> state_;
+protected:
+    Core() = default;
 };
 
 }  // namespace lvt::broker

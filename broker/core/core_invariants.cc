@@ -1,6 +1,5 @@
 // The invariants that hold between two turns. Checking them walks over all queues, channels and
 // peers, so only the simulations do it. Those that are cheap are asserted where they apply.
-#include "broker/core/core.h"
 #include "broker/core/core_state.h"
 #include "protocol/base/assert.h"
 
@@ -92,8 +91,6 @@ void check_queue(const QueueEntry& entry, const CoreContext& core) {
 }
 
 }  // namespace
-
-void Core::check_invariants() const { state_->check_invariants(); }
 
 void CoreState::check_invariants() const {
     core_.topology.for_each_entry([this](const QueueEntry& entry) { check_queue(entry, core_); });

@@ -1,10 +1,7 @@
 // What the core shows of itself.
-#include "broker/core/core.h"
 #include "broker/core/core_state.h"
 
 namespace lvt::broker {
-
-Milliseconds Core::elapsed(Time now) const { return state_->context().clock.elapsed(now); }
 
 CoreStatus CoreState::status() const {
     CoreStatus status;
@@ -68,6 +65,18 @@ std::vector<QueueListing> CoreState::list_queues(ByteView vhost_name) const {
         }
         out.push_back(std::move(listing));
     }
+    return out;
+}
+
+std::vector<Bytes> CoreState::list_vhosts() const {
+    std::vector<Bytes> out;
+    for (const auto& [name, vhost] : core_.topology.vhosts()) out.push_back(name);
+    return out;
+}
+
+std::vector<UserListing> CoreState::list_users() const {
+    std::vector<UserListing> out;
+    for (const auto& [name, user] : core_.topology.users()) out.push_back({name, user.tags});
     return out;
 }
 

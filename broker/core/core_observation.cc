@@ -1,22 +1,17 @@
 // What the test kit needs from the core: an observer, timers that follow its clock, and a list of
 // unfinished work.
 #include "broker/core/api/pending_work.h"
-#include "broker/core/core.h"
 #include "broker/core/core_state.h"
 
 #include <fmt/format.h>
 
 namespace lvt::broker {
 
-void Core::set_observer(CoreObserver& observer) {
-    CoreContext& core = state_->context();
-    core.observer = &observer;
-    core.any_traced = true;
-    core.clock.follow_wall_clock();
+void CoreState::set_observer(CoreObserver& observer) {
+    core_.observer = &observer;
+    core_.any_traced = true;
+    core_.clock.follow_wall_clock();
 }
-
-void Core::catch_up(Time now) { state_->catch_up(now); }
-PendingWork Core::pending_work() const { return state_->pending_work(); }
 
 void CoreState::catch_up(Time now) {
     core_.now = now;

@@ -36,7 +36,7 @@ Result<void> CoreState::finish_recovery(Lsn last, Time now) {
 }
 
 /// What retires may hold all that there is of the group's log: that is written anew first.
-void CoreState::on_want_snapshot() {
+void CoreState::on_want_snapshot(Lsn /*last*/, Time /*now*/) {
     if (core_.clustered())
         core_.output.checkpoint_wanted = true;
     else

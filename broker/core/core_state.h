@@ -1,4 +1,4 @@
-// CoreState: the inside of Core. It owns the components (see README.md) and passes each event to
+// CoreState: implements Core. It owns the components (see README.md) and passes each event to
 // those that it concerns. No component knows it.
 //
 //   core.cc           turns, timers and entry points
@@ -13,16 +13,13 @@
 #include "broker/core/admin/queue_operations.h"
 #include "broker/core/admin/queue_reset.h"
 #include "broker/core/admin/spare_memory.h"
-#include "broker/core/admin/stats_reading.h"
 #include "broker/core/admin/stats_sampler.h"
-#include "broker/core/api/cluster_entry.h"
-#include "broker/core/api/listing.h"
 #include "broker/core/api/pending_work.h"
-#include "broker/core/api/shard_status.h"
 #include "broker/core/commit/recovery.h"
 #include "broker/core/context/client_limits.h"
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
+#include "broker/core/core.h"
 #include "broker/core/delivery/read_gate.h"
 #include "broker/core/delivery/settlement.h"
 #include "broker/core/failover/consumer_takeover.h"
@@ -59,143 +56,168 @@
 
 namespace lvt::broker {
 
-class CoreState final : private QueueListener,
+class CoreState final : public Core,
+                        private QueueListener,
                         private SessionListener,
                         private PeerListener,
                         private WaiterListener {
 public:
     CoreState(CoreOptions options, std::size_t lanes, Random& random, LogSink& log);
 
-    // What the Core's functions of the same names do.
-
-    void set_node(ClusterNode node) {
+    void set_node(ClusterNode node) override {
         core_.node = node;
         core_.topology.set_node(node.id);
     }
-    Recovery& recovery() { return recovery_; }
-    CoreContext& context() { return core_; }
-    Result<void> finish_recovery(storage::Lsn last, Time now);
-    void apply(LaneIndex lane, CommandBatch& batch, Time now);
-    void administer(AdminId id, AdminRequest& request, Time now);
-    void on_login(LaneIndex lane, SessionId session, LoginResult result, Time now) {
+    storage::RecoveryVisitor& recovery(storage::Lsn copied) override {
+        recovery_.set_copied(copied);
+        return recovery_;
+    }
+    Result<void> finish_recovery(storage::Lsn last, Time now) override;
+    void apply(LaneIndex lane, CommandBatch& batch, Time now) override;
+    void administer(AdminId id, AdminRequest& request, Time now) override;
+    void on_login(LaneIndex lane, SessionId session, LoginResult result, Time now) override {
         core_.now = now;
         logins_.on_result(lane, session, std::move(result));
     }
-    void on_access(const AccessCheck& check, AccessAnswer answer, Time now) {
+    void on_access(const AccessCheck& check, AccessAnswer answer, Time now) override {
         note_input(now);
         if (check.number == AccessCheck::kOfConsumers)
             return revocations_.on_answer(check, std::move(answer));
         access_.on_answer(check, std::move(answer));
     }
-    void on_durable(storage::Lsn lsn, Time now);
-    void on_want_snapshot();
-    void on_retired(storage::Lsn /*last*/) { paging_.reclaim_when_empty(); }
-    void on_read(LoadedBatch batch, Time now) {
+    const Bytes* find_password_hash(ByteView user) const override {
+        const User* const found = core_.topology.find_user(user);
+        return found ? &found->password_hash : nullptr;
+    }
+    void on_durable(storage::Lsn lsn, Time now) override;
+    void on_want_snapshot(storage::Lsn last, Time now) override;
+    void on_retired(storage::Lsn /*last*/, Time /*now*/) override { paging_.reclaim_when_empty(); }
+    void on_read(LoadedBatch batch, Time now) override {
         core_.now = now;
         read_gate_.on_read(batch);
         if (!catch_up_.on_read(batch)) arrived_from_disk(paging_.on_read(std::move(batch)));
     }
-    void on_page(LoadedPage page, Time now) {
+    void on_page(LoadedPage page, Time now) override {
         core_.now = now;
         read_gate_.on_page(page);
         for (Queue* const queue : paging_.on_page(page)) arrived_from_disk(queue);
     }
-    void on_pages_settled(std::uint64_t bytes) { paging_.on_pages_settled(bytes); }
-    void on_alarm(AlarmState alarm, Time now) {
+    void on_pages_settled(std::uint64_t bytes, Time /*now*/) override {
+        paging_.on_pages_settled(bytes);
+    }
+    void on_alarm(AlarmState alarm, Time now) override {
         core_.now = now;
         event_exchange_.on_alarm(core_.own_alarm, alarm);
         flow_control_.on_alarm(alarm);
     }
-    void relieve_memory(std::uint64_t excess_bytes, bool persists, Time now) {
+    void relieve_memory(std::uint64_t excess_bytes, bool persists, Time now) override {
         core_.now = now;
         release_spare_memory(core_.topology, sessions_);
         if (persists) transaction_buffer_.relieve_alarm(excess_bytes);
     }
-    void set_refuses_clients(bool refuses, Time now) {
+    void set_refuses_clients(bool refuses, Time now) override {
         core_.now = now;
         queue_limits_.set_refuses_clients(refuses);
     }
-    void free_sparse_chunks() { chunk_watch_.check(core_.topology, core_.pool); }
-    void set_pinned_bytes_max(std::uint64_t bytes) { core_.pinned.set_limit(bytes); }
-    bool renew_disk_credit(std::uint64_t unreserved_bytes);
-    void on_disk_credit(Time now);
-    bool reserve_memory(MemoryShare& share, std::uint64_t bytes, std::uint64_t spare_bytes);
-    AlarmState alarm() const { return core_.own_alarm; }
-    void on_timer(Time now);
-    void catch_up(Time now);
-    PendingWork pending_work() const;
-    void check_invariants() const;
-    TurnOutput& end_turn(Time now);
-    std::optional<Milliseconds> next_deadline() const;
-    std::size_t read_bytes_max() const {
+    void free_sparse_chunks() override { chunk_watch_.check(core_.topology, core_.pool); }
+    void set_pinned_bytes_max(std::uint64_t bytes) override { core_.pinned.set_limit(bytes); }
+    bool renew_disk_credit(std::uint64_t unreserved_bytes) override;
+    void on_disk_credit(Time now) override;
+    bool reserve_memory(
+        MemoryShare& share, std::uint64_t bytes, std::uint64_t spare_bytes) override;
+    AlarmState alarm() const override { return core_.own_alarm; }
+    const StorageFindings& findings() const override { return core_.findings; }
+    Milliseconds message_time(Time now) const override { return core_.clock.at(now); }
+    void hold_message_clock() override { core_.clock.hold(); }
+    void set_message_time(Milliseconds time, Time now) override;
+    Milliseconds elapsed(Time now) const override { return core_.clock.elapsed(now); }
+    void on_timer(Time now) override;
+    void set_observer(CoreObserver& observer) override;
+    void catch_up(Time now) override;
+    PendingWork pending_work() const override;
+    void check_invariants() const override;
+    TurnOutput& end_turn(Time now) override;
+    std::optional<Milliseconds> next_deadline() const override;
+    std::size_t read_bytes_max() const override {
         return flow_control_.pacing_works() ? std::numeric_limits<std::size_t>::max()
                                             : settlement_.read_bytes_max();
     }
-    bool has_work_left() const {
+    bool has_work_left() const override {
         return !core_.to_run.empty() || !core_.events.empty() || may_go_on() ||
                administration_.is_importing() || operations_.has_work() ||
                sessions_.order().has_released() || !core_.changed_users.empty();
     }
-    void begin_stop(Time now);
-    bool stopped() const {
+    void begin_stop(Time now) override;
+    bool stopped() const override {
         return core_.stopping && stop_ticket_ && core_.commits.durable(*stop_ticket_);
     }
 
-    void store_group(GroupRecord record, Time now);
-    void on_committed(const std::vector<ClusterEntry>& entries, Time now) {
+    std::optional<cluster::LogStore> take_group_log() override {
+        return recovery_.take_group_log();
+    }
+    void store_group(GroupRecord record, Time now) override;
+    void on_committed(const std::vector<ClusterEntry>& entries, Time now) override {
         core_.now = now;
         changes_.on_committed(entries);
         replication_.on_definitions();
         peers_.resume_held_batches();
         if (shards_.any()) settle_up_to(shards_.agreed());
     }
-    void on_group_message(cluster::Message message, Time now);
-    Result<void> on_installed(std::uint64_t index, ByteView state, Time now) {
+    void on_group_message(cluster::Message message, Time now) override;
+    Result<void> on_installed(std::uint64_t index, ByteView state, Time now) override {
         core_.now = now;
         LVT_TRY(changes_.on_installed(index, state));
         replication_.on_definitions();
         peers_.resume_held_batches();
         return {};
     }
-    ClusterState cluster_state() const;
-    void on_leading(Time now) {
+    ClusterState cluster_state() const override;
+    void on_leading(Time now) override {
         core_.now = now;
         changes_.on_leading();
     }
-    void note_voters(std::vector<cluster::NodeId> voters) { peers_.note_voters(std::move(voters)); }
-    void hold_shards() { shards_.await_join(); }
-    void on_joined(Time now) {
+    void note_voters(std::vector<cluster::NodeId> voters) override {
+        peers_.note_voters(std::move(voters));
+    }
+    void hold_shards() override { shards_.await_join(); }
+    void on_joined(Time now) override {
         core_.now = now;
         changes_.on_joined();
         shards_.on_joined();
     }
-    void on_peer_up(cluster::NodeId id, ByteView name, Time now);
-    void on_peer_down(cluster::NodeId id, bool gone, Time now);
-    Result<void> on_peer_batch(cluster::NodeId id, ByteView bytes, Time now) {
+    void on_peer_up(cluster::NodeId id, ByteView name, Time now) override;
+    void on_peer_down(cluster::NodeId id, bool gone, Time now) override;
+    Result<void> on_peer_batch(cluster::NodeId id, ByteView bytes, Time now) override {
         note_input(now);
         core_.output.grown_bytes += bytes.size();
         return peers_.on_batch(id, bytes);
     }
-    void name_peer(cluster::NodeId id, ByteView name) { peers_.of(id).name = name; }
-    void relay(cluster::NodeId id, Bytes bytes) { peers_.relay(id, std::move(bytes)); }
-    bool set_tracing(ByteView vhost, bool on) { return tracer_.set(vhost, on); }
-    BrokerReading stats() const;
-    ObjectTotals object_totals() const;
-    const BrokerStats& counters() const { return core_.stats; }
-    const DeprecatedUses& deprecated_uses() const { return core_.deprecated_uses; }
-    const RabbitMqFeatures& features() const { return core_.options.features; }
-    const std::set<Bytes>& loopback_users() const { return core_.options.loopback_users; }
-    CoreStatus status() const;
-    std::uint64_t memory_bytes() const;
-    std::vector<QueueListing> list_queues(ByteView vhost) const;
-    std::unordered_map<std::uint64_t, std::uint64_t> unconfirmed() const {
+    void name_peer(cluster::NodeId id, ByteView name) override { peers_.of(id).name = name; }
+    void relay(cluster::NodeId id, Bytes bytes) override { peers_.relay(id, std::move(bytes)); }
+    bool set_tracing(ByteView vhost, bool on) override { return tracer_.set(vhost, on); }
+    BrokerReading stats() const override;
+    ObjectTotals object_totals() const override;
+    const BrokerStats& counters() const override { return core_.stats; }
+    const DeprecatedUses& deprecated_uses() const override { return core_.deprecated_uses; }
+    const RabbitMqFeatures& features() const override { return core_.options.features; }
+    const std::set<Bytes>& loopback_users() const override { return core_.options.loopback_users; }
+    CoreStatus status() const override;
+    std::uint64_t memory_bytes() const override;
+    const MessageGauge& message_gauge() const override { return core_.message_bytes; }
+    IncomingBytes incoming_bytes() const override {
+        return {core_.deferred_bytes, core_.commits.unsynced_bytes()};
+    }
+    std::vector<QueueListing> list_queues(ByteView vhost) const override;
+    std::vector<Bytes> list_vhosts() const override;
+    std::vector<UserListing> list_users() const override;
+    std::unordered_map<std::uint64_t, std::uint64_t> unconfirmed() const override {
         auto counts = core_.waiters.unconfirmed();
         retries_.count_unconfirmed(counts);
         return counts;
     }
-    const Topology& topology() const { return core_.topology; }
-    const Sessions::ByLane& sessions() const { return sessions_.all(); }
-    std::vector<ShardStatus> shard_status() const { return shards_.status(); }
+    const Topology& topology() const override { return core_.topology; }
+    const Sessions::ByLane& sessions() const override { return sessions_.all(); }
+    std::vector<ShardStatus> shard_status() const override { return shards_.status(); }
 
 private:
     /// Commands that have yielded also wait for free memory, unless the broker stops.

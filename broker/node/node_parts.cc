@@ -121,7 +121,7 @@ Result<void> NodeParts::make_core(std::size_t lanes) {
     LVT_TRY(salvage_copy_if_due(budgets.store, log));
     LVT_TRY(pad_short_copy(budgets.store, log));
     if (!wants_cluster(config)) LVT_TRY(become_standalone(config.data_dir, budgets.store, log));
-    core = std::make_unique<Core>(core_options(options, budgets, passwords), lanes, random, log);
+    core = Core::create(core_options(options, budgets, passwords), lanes, random, log);
     thread = std::make_unique<CoreThread>(*core, message_clock, fail);
     return {};
 }

@@ -46,7 +46,7 @@ public:
         CoreOptions core_options;
         core_options.durable = true;
         store_.reset();
-        core_ = std::make_unique<Core>(std::move(core_options), 1, random_, log_);
+        core_ = Core::create(std::move(core_options), 1, random_, log_);
         store_ = make_durable_store(std::move(options), log_);
         LVT_TRY(store_->recover(core_->recovery(storage::Lsn{kLastLsn})));
         storage::StoreEvents events;

@@ -14,7 +14,7 @@ namespace {
 /// A core in memory whose only lane is the caller's.
 class AmqpCallerTest : public testing::Test {
 protected:
-    AmqpCallerTest() { EXPECT_TRUE(core_.finish_recovery({}, {}).has_value()); }
+    AmqpCallerTest() { EXPECT_TRUE(core_->finish_recovery({}, {}).has_value()); }
 
     AmqpOutcome run(AmqpJob job, const char* user = "guest") {
         job.principal.user = user;
@@ -27,9 +27,9 @@ protected:
     }
 
     void turn() {
-        core_.apply(0, submitted_.front(), {});
+        core_->apply(0, submitted_.front(), {});
         submitted_.pop_front();
-        TurnOutput& output = core_.end_turn({});
+        TurnOutput& output = core_->end_turn({});
         EffectBatch effects;
         effects.swap(output.effects[0]);
         output.clear();
@@ -69,7 +69,7 @@ protected:
 
     NullLogSink log_;
     SystemRandom random_;
-    Core core_{CoreOptions{}, 1, random_, log_};
+    std::unique_ptr<Core> core_ = Core::create(CoreOptions{}, 1, random_, log_);
     std::deque<CommandBatch> submitted_;
     AmqpCaller caller_{[this](CommandBatch batch) { submitted_.push_back(std::move(batch)); }};
 };
@@ -84,8 +84,8 @@ TEST_F(AmqpCallerTest, MethodsAreAnsweredInOrder) {
     const AmqpOutcome outcome = run(std::move(job));
     ASSERT_EQ(outcome.replies.size(), 2u);
     EXPECT_EQ(std::get<amqp::QueueDeclareOk>(*outcome.replies[1]).queue, "b");
-    EXPECT_EQ(core_.status().queues, 2u);
-    EXPECT_EQ(core_.status().connections, 0u);
+    EXPECT_EQ(core_->status().queues, 2u);
+    EXPECT_EQ(core_->status().connections, 0u);
 }
 
 TEST_F(AmqpCallerTest, AnErrorEndsTheJob) {
@@ -117,7 +117,7 @@ TEST_F(AmqpCallerTest, WhatIsTakenIsGone) {
     EXPECT_EQ(bodies(get("q", GetEnd::discard, true)), "a");
     publish("q", "b");
     EXPECT_EQ(bodies(get("q", GetEnd::discard)), "b");
-    EXPECT_EQ(core_.status().messages_ready + core_.status().messages_unacknowledged, 0u);
+    EXPECT_EQ(core_->status().messages_ready + core_->status().messages_unacknowledged, 0u);
 }
 
 TEST_F(AmqpCallerTest, UsersWithoutRightsAreRefused) {

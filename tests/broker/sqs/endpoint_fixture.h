@@ -262,7 +262,7 @@ private:
         asked_.clear();
         broker::CoreOptions options;
         options.durable = options_.durable;
-        core_ = std::make_unique<broker::Core>(options, 2, random_, log_);
+        core_ = broker::Core::create(options, 2, random_, log_);
         storage::Lsn last;
         if (options_.durable) {
             const auto found = store_.recover(core_->recovery());

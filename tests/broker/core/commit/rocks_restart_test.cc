@@ -117,16 +117,16 @@ private:
         CoreOptions options;
         options.durable = true;
         SeededRandom random(1);
-        Core core(options, 1, random, log_);
-        const Result<Lsn> last = store.recover(core.recovery());
+        const auto core = Core::create(options, 1, random, log_);
+        const Result<Lsn> last = store.recover(core->recovery());
         ASSERT_TRUE(last.has_value()) << last.error().message;
         EXPECT_GE(*last, durable);
-        ASSERT_TRUE(core.finish_recovery(*last, ManualClock().now()).has_value());
+        ASSERT_TRUE(core->finish_recovery(*last, ManualClock().now()).has_value());
         history_.forget_after(*last);
-        expect_as_written(core, history_);
+        expect_as_written(*core, history_);
         ASSERT_TRUE(store.start(events()).has_value());
         JournalHistory::Live live = history_.live();
-        core.topology().for_each_queue([&](const Queue& queue) {
+        core->topology().for_each_queue([&](const Queue& queue) {
             SCOPED_TRACE("queue " + queue.entry.name);
             check_stored(store, queue, live[queue.uid]);
         });

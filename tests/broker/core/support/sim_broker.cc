@@ -195,7 +195,7 @@ void SimBroker::start() {
     const std::size_t lanes = options_.lanes ? options_.lanes : 1;
     on_inner_turn = nullptr;
     inner_work.clear();
-    core_ = std::make_unique<Core>(options_.core, lanes + 1, random_, log_);
+    core_ = Core::create(options_.core, lanes + 1, random_, log_);
     for (std::size_t i = 0; i < lanes; ++i)
         lanes_.push_back(std::make_unique<Lane>(core_->message_gauge()));
     pages_pool_.emplace(core_->message_gauge());

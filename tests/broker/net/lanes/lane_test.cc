@@ -22,7 +22,7 @@ namespace {
 class LineLane : public testing::TestWithParam<bool> {
 protected:
     void start(Milliseconds handshake_timeout = std::chrono::hours(1)) {
-        ASSERT_TRUE(core_.finish_recovery({}, clock_.now()).has_value());
+        ASSERT_TRUE(core_->finish_recovery({}, clock_.now()).has_value());
         LaneOptions options;
         options.on_core_thread = GetParam();
         options.session.handshake_timeout = handshake_timeout;
@@ -89,8 +89,8 @@ protected:
     SystemClock clock_;
     SystemRandom random_;
     NullLogSink log_;
-    Core core_{CoreOptions{}, 1, random_, log_};
-    CoreThread thread_{core_, clock_, fail_};
+    std::unique_ptr<Core> core_ = Core::create(CoreOptions{}, 1, random_, log_);
+    CoreThread thread_{*core_, clock_, fail_};
     std::optional<Lane> lane_;
     std::shared_ptr<LateBackend> backend_ = std::make_shared<LateBackend>();
     std::shared_ptr<TlsContext> tls_;
