@@ -65,11 +65,13 @@ leveret_library(leveret_core CORE_HEADERS
         methods/basic_methods.cc
         methods/basic_methods_modes.cc
         methods/logins.cc
-        methods/publishing_tables.cc
+        methods/moves.cc
         methods/renewal.cc
         methods/session_methods.cc
+        methods/table_writes.cc
         methods/transaction_buffer.cc
         methods/transactions.cc
+        methods/wills.cc
         peer/peer_item.cc
         peer/remote_unacked.cc
         pages/page_index.cc

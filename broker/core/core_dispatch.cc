@@ -1,5 +1,4 @@
 // Passes a lane's commands, another node's items and due waiters to their components.
-#include "broker/core/api/tables.h"
 #include "broker/core/context/message_counts.h"
 #include "broker/core/core_state.h"
 #include "broker/core/delivery/confirms.h"
@@ -19,17 +18,19 @@ constexpr std::size_t kFewQueues = 16;
 
 /// An earlier publish has failed the will's channel, or a limit has refused it.
 [[gnu::noinline]] ChannelState* reopen_for_will(
-    Sessions& sessions, LaneIndex lane, const Publish& will) {
+    Sessions& sessions, LaneIndex lane, const PublishWill& will) {
     SessionState* const session = sessions.find(lane, will.session);
     if (!session || session->closing || !session->vhost) return nullptr;
     return &sessions.add_channel(*session, will.channel);
 }
 
 /// The publish's channel has failed, or a limit has refused it.
-[[gnu::noinline]] void discard_publish(Sessions& sessions, LaneIndex lane, const Publish& publish) {
+template <class Command>
+[[gnu::noinline]] void discard_publish(Sessions& sessions, LaneIndex lane, Command& publish) {
     const SessionState* const session = sessions.find(lane, publish.session);
-    if (session && precedes_acks(*session, publish))
-        sessions.order().begin_loss(sender_of(*session, publish.channel));
+    const ChannelId channel = publish.channel;
+    if (session && precedes_acks(std::move(publish)))
+        sessions.order().begin_loss(sender_of(*session, channel));
 }
 
 }  // namespace
@@ -42,13 +43,13 @@ void CoreState::dispatch(LaneIndex lane, Command& command) {
         dispatch_to_session(lane, command);
     } else {
         ChannelState* channel = sessions_.addressed(lane, command.session, command.channel);
-        if constexpr (std::is_same_v<Command, Publish>) {
+        if constexpr (std::is_same_v<Command, PublishWill>) {
             if (!channel && command.was_permitted)
                 channel = reopen_for_will(sessions_, lane, command);
         }
         if (!channel) [[unlikely]] {
             if (access_.defer_before_vhost(lane, command)) return;
-            if constexpr (std::is_same_v<Command, Publish>)
+            if constexpr (std::is_base_of_v<Publish, Command>)
                 discard_publish(sessions_, lane, command);
             return;
         }
@@ -89,6 +90,8 @@ void CoreState::dispatch_to_channel(ChannelState& channel, Command& command) {
         basic_.perform(channel, command);
     else if constexpr (std::is_same_v<Command, Settle>)
         acks_.perform(channel, command);
+    else if constexpr (std::is_same_v<Command, WriteTable>)
+        table_writes_.perform(channel, command);
     else if constexpr (std::is_same_v<Command, Pick>)
         picker_.perform(channel, command);
     else if constexpr (std::is_same_v<Command, PublishOnce>)
@@ -147,18 +150,24 @@ void CoreState::dispatch_to_channel(ChannelState& channel, Command& command) {
     batch.clear();
 }
 
+template <class Command>
+[[gnu::noinline]] bool CoreState::yield_if_long(ChannelState& channel, Command& command) {
+    const Route* const known = channel.route_cache.find(*command.message, core_.topology.epoch());
+    return (!known || known->size() > kFewQueues) && sessions_.yield(channel, command);
+}
+
 void CoreState::perform(ChannelState& channel, Publish& command) {
     if (core_.client_work.is_over()) [[unlikely]] {
         if (yield_if_long(channel, command)) return;
     }
+    if (channel.session->is_mover) [[unlikely]]
+        return moves_.perform(channel, command);
     publishing_.publish(channel, command);
 }
 
-[[gnu::noinline]] bool CoreState::yield_if_long(ChannelState& channel, Publish& command) {
-    // A write of a table shares the commit of the publish before it.
-    if (is_table_name(command.message->exchange())) return false;
-    const Route* const known = channel.route_cache.find(*command.message, core_.topology.epoch());
-    return (!known || known->size() > kFewQueues) && sessions_.yield(channel, command);
+void CoreState::perform(ChannelState& channel, PublishWill& command) {
+    if (core_.client_work.is_over() && yield_if_long(channel, command)) return;
+    wills_.perform(channel, command);
 }
 
 void CoreState::perform(ChannelState& channel, Perform& command) {

@@ -30,11 +30,14 @@
 #include "broker/core/methods/exchange_methods.h"
 #include "broker/core/methods/logins.h"
 #include "broker/core/methods/message_picker.h"
+#include "broker/core/methods/moves.h"
 #include "broker/core/methods/queue_methods.h"
 #include "broker/core/methods/revocations.h"
 #include "broker/core/methods/session_methods.h"
+#include "broker/core/methods/table_writes.h"
 #include "broker/core/methods/transaction_buffer.h"
 #include "broker/core/methods/transactions.h"
+#include "broker/core/methods/wills.h"
 #include "broker/core/remote/forwarded_publishes.h"
 #include "broker/core/remote/forwarded_sessions.h"
 #include "broker/core/remote/publish_confirms.h"
@@ -240,13 +243,15 @@ private:
     template <class Command>
     void dispatch_to_channel(ChannelState& channel, Command& command);
     void perform(ChannelState& channel, Publish& command);
+    void perform(ChannelState& channel, PublishWill& command);
     void perform(ChannelState& channel, Perform& command);
     void perform(ChannelState& channel, Lease& command);
     void publish_once(ChannelState& channel, PublishOnce& command);
     /// `last`: of many commands in one batch.
     void pace(LaneIndex lane, const LaneCommand& last);
     /// A publish may take long if its route is not known, or leads to many queues. False where it is to be done in this turn.
-    bool yield_if_long(ChannelState& channel, Publish& command);
+    template <class Command>
+    bool yield_if_long(ChannelState& channel, Command& command);
 
     // SessionListener
     void perform(LaneIndex lane, LaneCommand& command) override;
@@ -355,8 +360,10 @@ private:
         remote_publishes_,
         leader_wait_,
         tracer_,
-        transaction_buffer_,
-        changes_};
+        transaction_buffer_};
+    TableWrites table_writes_{core_, flow_control_, leader_wait_, changes_, publishing_};
+    Wills wills_{core_, leader_wait_, publishing_};
+    Moves moves_{core_, sessions_, flow_control_, enqueuer_, leader_wait_, publishing_};
     Transactions transactions_{
         core_, sessions_, peers_, leader_wait_, ack_barriers_, acks_, enqueuer_, publishing_};
     ExchangeMethods exchange_methods_{core_, changes_, sessions_};

@@ -128,6 +128,8 @@ private:
     void begin_close(Client& client, ClientChannel& channel, bool by_client);
     void add_client(broker::LaneIndex lane, const broker::Login& login);
     void take(const Place& place, const broker::Publish& command);
+    /// MQTT's use of its tables is not recorded.
+    void take(const Place& place, const broker::WriteTable& command) = delete;
     void take(const Place& place, const broker::Settle& command);
     void take(const Place& place, const broker::Perform& command);
     void take(const Place& place, const broker::Consume& command);

@@ -85,7 +85,6 @@ void Recorder::on_error(
 }
 
 void Recorder::take(const Place& place, const broker::Publish& command) {
-    if (broker::is_table_name(command.message->exchange())) return;
     if (command.publish_seqno != 0 && place.client.has_socket())
         place.channel.unconfirmed[command.publish_seqno] = copy_for_record(*command.message);
 }

@@ -110,6 +110,8 @@ private:
             reply(perform.channel);
     }
 
+    void answer(const WriteTable& write) { answer(static_cast<const Publish&>(write)); }
+    void answer(const PublishWill& will) { answer(static_cast<const Publish&>(will)); }
     void answer(const Publish& publish) {
         const MessagePtr& message = publish.message;
         ASSERT(amqp::Properties::validate(message->properties()).has_value());

@@ -19,6 +19,7 @@
 #include <functional>
 #include <memory>
 #include <optional>
+#include <utility>
 #include <variant>
 #include <vector>
 
@@ -69,7 +70,7 @@ struct LoginRequest {
     /// No client's connection: the broker itself acts in the name of this user, who has proved to be it elsewhere. It is not listed, and
     /// counts for no limit.
     bool internal = false;
-    /// ... or in nobody's name, with every right. A connection that is not internal moves messages in (Publishing::import_message).
+    /// ... or in nobody's name, with every right. A connection that is not internal moves messages in (methods/moves.h).
     bool owner = false;
     /// The certificate is the proof, there is no password (EXTERNAL).
     bool by_certificate = false;
@@ -198,32 +199,57 @@ struct Recover {
     std::vector<SlotProgress> progress;
 };
 
+/// Passes a message to an exchange.
 struct Publish {
     Publish() = default;
     Publish(
         SessionId session, ChannelId channel, bool mandatory, std::uint64_t publish_seqno,
         MessagePtr message, std::unique_ptr<std::vector<Bytes>> more_keys = nullptr)
-        : session(session),
-          channel(channel),
-          mandatory(mandatory),
-          publish_seqno(publish_seqno),
+        : publish_seqno(publish_seqno),
           message(std::move(message)),
-          more_keys(std::move(more_keys)) {}
+          more_keys(std::move(more_keys)),
+          session(session),
+          channel(channel),
+          mandatory(mandatory) {}
 
-    SessionId session;
-    ChannelId channel;
-    bool mandatory = false;
-    /// No alarm delays a will, because its session is about to close, which would drop it.
-    bool is_will = false;
-    /// The CONNECT has checked this will. That suffices at a stop, which waits for no login backend.
-    bool was_permitted = false;
-    /// A write to a table is nacked if one of so many publishes before it was. It needs a single node.
-    std::uint8_t depends_on = 0;
     /// 0 where the channel is not in confirm mode.
     std::uint64_t publish_seqno = 0;
     MessagePtr message;
     /// Of its CC and BCC headers; null: it has none. The core sets it.
     std::unique_ptr<std::vector<Bytes>> more_keys;
+    // The small members come last, so that those of a derived command fit into the padding.
+    SessionId session;
+    ChannelId channel;
+    bool mandatory = false;
+    /// The publish is nacked if all its queues pass it over, even though it is not mandatory.
+    bool needs_queue = false;
+    /// FlowControl has charged the connection for this result, which may run more than once.
+    bool is_charged = false;
+};
+
+// The next two commands wait, keep their order and are confirmed like a Publish. Code that only
+// needs that uses publish_in(). Code that parks a command must keep its type.
+
+/// Writes an entry of a table (tables.h). The message's exchange names the table.
+struct WriteTable : Publish {
+    WriteTable(SessionId session, ChannelId channel, std::uint64_t publish_seqno, MessagePtr entry)
+        : Publish(session, channel, false, publish_seqno, std::move(entry)) {
+        needs_queue = true;
+    }
+
+    /// The write stores, erases or retains a will, so it is as urgent as a PublishWill.
+    bool is_for_will = false;
+    /// The write is nacked if one of so many publishes before it was. It needs a single node.
+    std::uint8_t depends_on = 0;
+};
+
+/// Publishes an MQTT will. No alarm delays it, because its session is about to close, which would
+/// drop it.
+struct PublishWill : Publish {
+    using Publish::Publish;
+
+    /// The CONNECT has checked this will. That suffices at a stop, which waits for no login backend.
+    bool was_permitted = false;
 };
 
 enum class Outcome : std::uint8_t {
@@ -385,7 +411,7 @@ struct AnnounceSettle {
 };
 
 using LaneCommandVariant = std::variant<
-    Publish, Settle, DeliveriesTaken, Perform, Consume, Cancel, Recover, OpenChannel, CloseChannel,
+    Publish, WriteTable, PublishWill, Settle, DeliveriesTaken, Perform, Consume, Cancel, Recover, OpenChannel, CloseChannel,
     Login, OpenVhost, CloseSession, Lease, TakeHeld, Attach, Pick, PublishOnce, AnnounceSettle,
     PublishDiscarded, ErrorAnswered>;
 
@@ -402,6 +428,17 @@ public:
 static_assert(sizeof(LaneCommand) <= 48);
 
 using CommandBatch = std::vector<LaneCommand>;
+
+/// Returns the command if it is a Publish or is derived from that, and otherwise null.
+inline const Publish* publish_in(const LaneCommand& command) {
+    if (const auto* const publish = std::get_if<Publish>(&command)) return publish;
+    if (const auto* const write = std::get_if<WriteTable>(&command)) return write;
+    return std::get_if<PublishWill>(&command);
+}
+
+inline Publish* publish_in(LaneCommand& command) {
+    return const_cast<Publish*>(publish_in(std::as_const(command)));
+}
 
 /// Returns the command's method if it has this type, and otherwise null.
 template <class Method>

@@ -1,9 +1,10 @@
 // The interface of tables: durable, replicated maps in which MQTT keeps retained messages and the
 // state of sessions. A table is a queue that keeps the last message of each routing key. MQTT
-// connections use it through ordinary commands, and need no permission for that.
+// connections need no permission to use it.
 //
-// To write, publish to the exchange with the table's name. The routing key is the key, and an empty
-// body erases it. The first write creates the table. A write is nacked if the tables are full.
+// To write, send WriteTable with a message whose exchange is the table's name. The routing key is
+// the key, and an empty body erases it. The first write creates the table. A write is nacked if the
+// tables are full.
 //
 // To read, consume with read_table(). The matching entries arrive in the order of their keys,
 // followed by one message with an empty body. Then cancel the consumer. A read sees every write

@@ -128,7 +128,7 @@ bool ChangePipeline::would_be_lost(const Message& message, const VirtualHost& vh
 /// Returns true if the command would fail or have no effect before the pending changes are applied.
 bool ChangePipeline::needs_pending_change(
     const LaneCommand& command, const VirtualHost& vhost) const {
-    if (const auto* const publish = std::get_if<Publish>(&command))
+    if (const auto* const publish = publish_in(command))
         return would_be_lost(*publish->message, vhost);
     if (!admitted_ || may_remove_messages(command)) return false;
     if (admitted_->effect == kDeclares) {
@@ -168,8 +168,7 @@ ChangePipeline::Verdict ChangePipeline::admit(
     const bool creates = admitted_creates(vhost);
     const bool may_exceed_limit = creates && rules.is_near_limit && pending_.effects != kNoEffect;
     // As a dead letter or after a delay, any message may need the route that is being replaced.
-    const bool may_lack_route =
-        has_removed_in_order_ && std::holds_alternative<Publish>(script.front());
+    const bool may_lack_route = has_removed_in_order_ && publish_in(script.front()) != nullptr;
     if (pace_ == Pace::undecided && (needs_change || may_exceed_limit || may_lack_route)) {
         // A late removal would take the messages of the next program. A late end of the connection
         // would do that too, or lock it out.

@@ -135,7 +135,7 @@ struct DeferredCommand : LaneCommand {
     /// Counts the message of a publish in `gauge`, which must outlive the command.
     DeferredCommand(LaneCommand command, CommandOrder::Place its_place, std::uint64_t& gauge)
         : LaneCommand(std::move(command)), place(std::move(its_place)) {
-        const auto* const publish = std::get_if<Publish>(static_cast<LaneCommand*>(this));
+        const Publish* const publish = publish_in(*this);
         if (publish && publish->message) memory.add(gauge, publish->message->charge());
     }
 

@@ -123,37 +123,43 @@ void FlowControl::refresh() {
 }
 
 std::optional<std::uint64_t> FlowControl::cost_of_result(
-    const SessionState& session, const Message& message) const {
+    const SessionState& session, const Publish& command) const {
+    const Message& message = *command.message;
     const AlarmState& alarm = core_.alarm;
     const bool has_room = (!alarm.memory || alarm.spares_workers) &&
                           core_.disk.fits(message.charge(), DiskUse::result);
+    if (!has_room) return std::nullopt;
+    if (command.is_charged) return 0;
     // Paging returns the memory of a larger result, but nothing returns its disk space.
     const std::uint64_t cost =
         std::min(work_bytes(message), alarm.disk ? UINT64_MAX : session.job_bytes);
-    if (!has_room || session.result_bytes == 0 || cost > session.result_bytes) return std::nullopt;
+    if (session.result_bytes == 0 || cost > session.result_bytes) return std::nullopt;
     return cost;
 }
 
-bool FlowControl::admits_result(SessionState& session, const Message& message) const {
-    const std::optional<std::uint64_t> cost = cost_of_result(session, message);
-    session.result_bytes -= cost.value_or(0);
-    return cost.has_value();
+bool FlowControl::admits_result(SessionState& session, Publish& command) const {
+    const std::optional<std::uint64_t> cost = cost_of_result(session, command);
+    if (!cost) return false;
+    session.result_bytes -= *cost;
+    command.is_charged = true;
+    return true;
 }
 
 bool FlowControl::has_admissible_result(const SessionState& session) const {
     return std::ranges::any_of(session.channels, [&](const auto& one) {
         const ChannelState& channel = *one.second;
         const auto* const publish = is_blocked(channel) && !channel.deferred.empty()
-                                        ? std::get_if<Publish>(&channel.deferred.front())
+                                        ? publish_in(channel.deferred.front())
                                         : nullptr;
-        return publish && cost_of_result(session, *publish->message);
+        return publish && cost_of_result(session, *publish);
     });
 }
 
-void FlowControl::hold_back(SessionState& session, const Message& message) {
+void FlowControl::on_shortage(SessionState& session, Publish& command) {
+    const Message& message = *command.message;
     // The publishes before a waiting close are in memory, and were sent before the alarm began.
     const bool is_earlier = session.leaving_since && *session.leaving_since < alarm_since_;
-    if (!session.blocked && !(core_.alarm.any() ? is_earlier || admits_result(session, message)
+    if (!session.blocked && !(core_.alarm.any() ? is_earlier || admits_result(session, command)
                                                 : core_.disk.fits(message.charge()))) {
         session.blocked_bytes = message.charge();
         block(session);
@@ -193,10 +199,11 @@ void FlowControl::block(SessionState& session) {
         reason_of(core_.alarm));
 }
 
-void FlowControl::hold_back(ChannelState& channel, Publish& command) {
+void FlowControl::hold_back(ChannelState& channel, LaneCommand command) {
     SessionState& session = *channel.session;
-    if (session.internal && command.publish_seqno && session.client_properties.find(kNackOnAlarm)) {
-        core_.effects(session.lane).push_back(nack(channel, command.publish_seqno));
+    const std::uint64_t seqno = publish_in(command)->publish_seqno;
+    if (session.internal && seqno && session.client_properties.find(kNackOnAlarm)) {
+        core_.effects(session.lane).push_back(nack(channel, seqno));
         ++nacks_;
         return;
     }
@@ -239,7 +246,7 @@ void FlowControl::nack_overdue(const ChannelKey& key) {
             }
             return set(session, ThrottleReason::alarm, false);
         }
-        const auto& publish = std::get<Publish>(channel->deferred.front());
+        const Publish& publish = *publish_in(channel->deferred.front());
         if (!publish.publish_seqno) return;
         core_.effects(session.lane).push_back(nack(*channel, publish.publish_seqno));
         ++nacks_;

@@ -5,7 +5,8 @@
 //
 // Workers: a worker's acks wait for its results, so blocking these would keep it from ending the
 // alarm. During any alarm, a connection may publish as much as the deliveries that it holds or
-// gets, while the room that is kept for results lasts.
+// gets, while the room that is kept for results lasts. A result is charged once, however often it
+// has to wait.
 //
 // Pacing: a publisher of small messages outruns even the fastest consumer that acknowledges,
 // because it needs no round trips. The backlog then leaves the processor's caches, which slows the
@@ -55,13 +56,29 @@ public:
     /// an alarm on any node blocks publishers.
     void refresh();
 
-    /// Blocks or throttles the connection if necessary. It is called before a publish while
-    /// CoreContext::is_short() holds.
-    void hold_back(SessionState& session, const Message& message);
+    /// Returns true if the publish may run now. Otherwise it has been parked or nacked.
+    template <class Command>
+    bool admits(ChannelState& channel, Command& command) {
+        check_resources(*channel.session, command);
+        return !holds_back(channel, command);
+    }
+    /// Blocks or throttles the connection if the publish lacks memory or disk space.
+    void check_resources(SessionState& session, Publish& command) {
+        if (core_.is_short(*command.message)) [[unlikely]]
+            on_shortage(session, command);
+    }
+    /// Returns true if the connection is blocked. The publish is then parked until the alarm ends,
+    /// or nacked if the session has asked for that.
+    template <class Command>
+    bool holds_back(ChannelState& channel, Command& command) {
+        // RabbitMQ stops reading between header and body.
+        if (!channel.session->blocked || command.message->body().empty()) [[likely]]
+            return false;
+        hold_back(channel, std::move(command));
+        return true;
+    }
     /// Stops reading the connection if a queue of the route lags, until that queue has caught up.
     void hold_back_if_behind(SessionState& session, const Route& route);
-    /// Parks the publish until the alarm ends, or nacks it if the session has asked for that.
-    void hold_back(ChannelState& channel, Publish& command);
     /// Stops reading the connection until the disk and the other nodes have caught up.
     void throttle(SessionState& session);
 
@@ -98,12 +115,14 @@ private:
     };
 
     void end_pauses();
-    /// Returns what the message costs the connection as a result, or nothing if it must wait.
+    void on_shortage(SessionState& session, Publish& command);
+    void hold_back(ChannelState& channel, LaneCommand command);
+    /// Returns what the publish costs the connection as a result, or nothing if it must wait.
     std::optional<std::uint64_t> cost_of_result(
-        const SessionState& session, const Message& message) const;
+        const SessionState& session, const Publish& command) const;
     bool has_admissible_result(const SessionState& session) const;
-    /// Returns true, and charges the connection, if the message passes the alarm as a result.
-    bool admits_result(SessionState& session, const Message& message) const;
+    /// Returns true, and charges the connection, if the publish passes the alarm as a result.
+    bool admits_result(SessionState& session, Publish& command) const;
     void block(SessionState& session);
     void release();
     void nack_overdue(const ChannelKey& key);

@@ -124,9 +124,9 @@ struct ChannelState {
     EndedBy ended_by = EndedBy::client;
     /// The empty queue name stands for it.
     Bytes last_queue;
-    /// See Publishing::import_message.
+    /// See Moves::import_message.
     bool refuses_moves = false;
-    /// See Publish::depends_on.
+    /// See WriteTable::depends_on.
     std::uint64_t last_nacked = 0;
     RouteCache route_cache;
 
@@ -263,7 +263,7 @@ struct SessionState : Principal {
     /// The client is a link or a drain, which deletes the originals of what it publishes.
     bool is_mover = false;
 
-    /// Its publishes go into the queue that their channel declared last: see Publishing::import_message.
+    /// Its publishes go into the queue that their channel declared last: see methods/moves.h.
     bool moves_in() const { return owner && !internal && mechanism != kDirectMechanism; }
 
     bool is_throttled(ThrottleReason reason) const {

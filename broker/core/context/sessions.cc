@@ -12,14 +12,22 @@
 namespace lvt::broker {
 namespace {
 
+bool is_for_will(const LaneCommand& command) {
+    const auto* const write = std::get_if<WriteTable>(&command);
+    return write ? write->is_for_will : std::holds_alternative<PublishWill>(command);
+}
+
+bool is_permitted_will(const LaneCommand& command) {
+    const auto* const will = std::get_if<PublishWill>(&command);
+    return will && will->was_permitted;
+}
+
 /// The writes behind a dropped MQTT publish would retain it without a permission check, or store
 /// its packet ID, so that the client's next attempt would count as a duplicate.
 void drop_table_writes(ChannelState& channel) {
-    while (!channel.deferred.empty()) {
-        const auto* const next = std::get_if<Publish>(&channel.deferred.front());
-        if (!next || !is_table_name(next->message->exchange())) return;
+    while (!channel.deferred.empty() &&
+           std::holds_alternative<WriteTable>(channel.deferred.front()))
         channel.deferred.pop_front();
-    }
 }
 
 /// A later command may need the result of a method, or rely on the condition of a deletion.
@@ -36,23 +44,18 @@ void drop_dependents(ChannelState& channel) {
     for (auto at = channel.deferred.begin(); at != channel.deferred.end();) {
         // The later publishes would otherwise be stored without their commit.
         if (method_as<amqp::TxSelect>(*at)) keeps_publishes = false;
-        auto* const publish = std::get_if<Publish>(&*at);
+        auto* const publish = publish_in(*at);
         if (publish && keeps_publishes) publish->publish_seqno = 0;
-        const bool stays = publish ? publish->is_will || keeps_publishes
+        const bool stays = publish ? is_for_will(*at) || keeps_publishes
                                    : std::holds_alternative<CloseChannel>(*at);
         at = stays ? std::next(at) : channel.deferred.erase(at);
     }
 }
 
-void note_dropped_will(SessionState& session, const LaneCommand& dropped) {
-    const auto* const publish = std::get_if<Publish>(&dropped);
-    if (publish && publish->was_permitted) session.close_denial = SessionClosed::kWillDropped;
-}
-
 /// Returns true if a tx.commit behind the channel's deferred commands would have a publish.
 bool next_commit_publishes(const ChannelState& channel) {
     for (const LaneCommand& command : std::views::reverse(channel.deferred)) {
-        if (std::holds_alternative<Publish>(command)) return true;
+        if (publish_in(command)) return true;
         if (method_as<amqp::TxCommit>(command)) return false;
     }
     return !channel.transaction.publishes.empty();
@@ -61,17 +64,16 @@ bool next_commit_publishes(const ChannelState& channel) {
 CommandOrder::Roles roles_of(const ChannelState& channel, const LaneCommand& command) {
     if (method_as<amqp::TxCommit>(command))
         return {.is_publish = next_commit_publishes(channel), .is_ack = true};
-    const auto* const publish = std::get_if<Publish>(&command);
     return {
-        .is_publish = publish && precedes_acks(*channel.session, *publish),
-        .is_ack = std::holds_alternative<Settle>(command)};
+        .is_publish = precedes_acks(command), .is_ack = std::holds_alternative<Settle>(command)};
 }
 
 }  // namespace
 
-bool precedes_acks(const SessionState& session, const Publish& publish) {
-    return !publish.is_will &&
-           !(session.traits.stores_state && publish.message->exchange() == ByteView(kSessionTable));
+bool precedes_acks(const LaneCommand& command) {
+    const auto* const write = std::get_if<WriteTable>(&command);
+    if (write && write->message->exchange() == ByteView(kSessionTable)) return false;
+    return publish_in(command) && !is_for_will(command);
 }
 
 using amqp::AmqpError;
@@ -99,7 +101,7 @@ void deny_close_for_deferred(Sessions& sessions, const ChannelState& channel) {
     for (const LaneCommand& command : channel.deferred) {
         const bool commits =
             !channel.transaction.publishes.empty() && method_as<amqp::TxCommit>(command);
-        if (commits || std::holds_alternative<Publish>(command))
+        if (commits || publish_in(command))
             sessions.deny_close(key_of(channel), kPublishesInDoubt);
         else if (std::holds_alternative<Settle>(command))
             sessions.deny_close(key_of(channel), kAcksInDoubt);
@@ -207,7 +209,7 @@ void Sessions::drain_deferred(SessionState& session, ChannelId id) {
             if (pass_leader_wait(*channel)) continue;
             // A command that would wait again, such as a basic.get, is dropped.
             const LaneCommand& dropped = channel->deferred.front();
-            const bool is_publish = std::holds_alternative<Publish>(dropped);
+            const bool is_publish = publish_in(dropped) != nullptr;
             const bool is_unchecked = channel->parked == ParkReason::access &&
                                       std::holds_alternative<Perform>(dropped) &&
                                       !method_as<amqp::BasicGet>(dropped);
@@ -217,8 +219,7 @@ void Sessions::drain_deferred(SessionState& session, ChannelId id) {
                                    method_as<amqp::TxCommit>(dropped);
             if (is_publish || is_unchecked || is_commit)
                 deny_close(key_of(*channel), kPublishesInDoubt);
-            if (is_publish && std::get<Publish>(dropped).is_will)
-                session.close_denial = SessionClosed::kWillDropped;
+            if (is_for_will(dropped)) session.close_denial = SessionClosed::kWillDropped;
             if (method_as<amqp::QueueDelete>(dropped)) deny_close(key_of(*channel), kNotDeleted);
             if (method_as<amqp::QueuePurge>(dropped)) deny_close(key_of(*channel), kNotPurged);
             const bool is_guard = is_conditional_deletion(dropped);
@@ -235,7 +236,7 @@ void Sessions::drain_deferred(SessionState& session, ChannelId id) {
 
 bool Sessions::pass_leader_wait(ChannelState& channel) {
     if (!channel.pipeline || channel.parked != ParkReason::leader || core_.stopping ||
-        !std::holds_alternative<Publish>(channel.deferred.front()))
+        !publish_in(channel.deferred.front()))
         return false;
     if (std::exchange(channel.leaves_publishes_to_retries, true)) return false;
     // The publish can still time out, and its job must stay in that case.
@@ -268,7 +269,7 @@ bool Sessions::keep_only_publishes(ChannelState& channel) {
         drop_dependents(channel);
     }
     return std::ranges::any_of(channel.deferred, [](const LaneCommand& command) {
-        return std::holds_alternative<Publish>(command);
+        return publish_in(command) != nullptr;
     });
 }
 
@@ -304,17 +305,14 @@ void Sessions::fail_channel(ChannelState& channel, AmqpError error) {
     deny_close_for_deferred(*this, channel);
     // The lane expects a reply to each close.
     for (const LaneCommand& command : std::exchange(channel.deferred, {})) {
-        note_dropped_will(session, command);
+        if (is_permitted_will(command)) session.close_denial = SessionClosed::kWillDropped;
         if (!std::holds_alternative<CloseChannel>(command)) continue;
         core_.effects(session.lane).push_back(ChannelClosed{session.id, id});
     }
 }
 
 void Sessions::keep_will(ChannelState& failed) {
-    const auto will = std::ranges::find_if(failed.deferred, [](const LaneCommand& command) {
-        const auto* const publish = std::get_if<Publish>(&command);
-        return publish && publish->was_permitted;
-    });
+    const auto will = std::ranges::find_if(failed.deferred, is_permitted_will);
     if (will == failed.deferred.end()) return;
     ChannelState& fresh = add_channel(*failed.session, failed.id);
     std::move(std::next(will), failed.deferred.end(), std::back_inserter(fresh.deferred));

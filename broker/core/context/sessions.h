@@ -289,8 +289,8 @@ bool Sessions::deferred(ChannelState& channel, Command& command) {
     return true;
 }
 
-/// Returns true if the connection's later acks depend on this publish. They do not depend on a will,
-/// or on the state that a session stores for itself.
-bool precedes_acks(const SessionState& session, const Publish& publish);
+/// Returns true if the command is a publish on which the connection's later acks depend. They do
+/// not depend on a will, or on the state that a session stores for itself.
+bool precedes_acks(const LaneCommand& command);
 
 }  // namespace lvt::broker

@@ -56,9 +56,8 @@ struct Enqueued {
 /// Returns true if the publish fails when all its queues pass it over. Any other publish counts as
 /// unroutable then, as it would just after the deletion of these queues.
 inline bool needs_queue(const SessionState& session, const Route& route, const Publish& command) {
-    return command.mandatory || route.has_alternate || session.traits.confirm_needs_route ||
-           needs_live_queue(*command.message) ||
-           (session.traits.stores_state && is_table_name(command.message->exchange()));
+    return command.mandatory || command.needs_queue || route.has_alternate ||
+           session.traits.confirm_needs_route || needs_live_queue(*command.message);
 }
 
 /// Returns true if there are queues, and all of them are being deleted as empty.

@@ -48,7 +48,7 @@ bool must_delay_close(const SessionState& session) {
                    const auto* const perform = std::get_if<Perform>(&command);
                    return perform ? changes_topology(*perform->method) ||
                                         method_as<amqp::TxCommit>(command)
-                                  : std::holds_alternative<Publish>(command);
+                                  : publish_in(command) != nullptr;
                });
     };
     if (session.closing) return false;
@@ -74,7 +74,7 @@ AccessAttempt AccessGate::begin(SessionState& session, const ChannelState* chann
 void AccessGate::park(
     SessionState& session, ChannelState* channel, LaneCommand command, AccessAttempt attempt) {
     // The next run reads the CC and BCC headers again.
-    if (auto* const publish = std::get_if<Publish>(&command)) publish->more_keys.reset();
+    if (auto* const publish = publish_in(command)) publish->more_keys.reset();
     if (channel)
         sessions_.park(*channel, std::move(command), ParkReason::access);
     else
@@ -96,7 +96,7 @@ void AccessGate::on_deferred(ChannelState& channel) {
     const bool is_behind_other = channel.parked == ParkReason::order && channel.session->access &&
                                  awaits_access(*channel.session);
     if (channel.parked != ParkReason::access && !is_behind_other) return;
-    const auto* const publish = std::get_if<Publish>(&channel.deferred.back());
+    const auto* const publish = publish_in(channel.deferred.back());
     std::uint64_t& bytes = channel.session->access->deferred_bytes;
     bytes += publish ? publish->message->charge() : kDeferredCommandBytes;
     if (bytes > kAccessBacklogBytes)

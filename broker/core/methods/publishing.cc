@@ -1,6 +1,5 @@
 #include "broker/core/methods/publishing.h"
 
-#include "broker/auth/backend_outage.h"
 #include "broker/core/api/dotted_topic.h"
 #include "broker/core/api/tables.h"
 #include "broker/core/context/access_waits.h"
@@ -66,64 +65,40 @@ Exchange* exchange_of(const SessionState& session, const Message& message) {
     return queue && queue->here && enqueuer.is_full(*queue->here, message);
 }
 
-/// Routes the message by its routing key, its exact key (dotted_topic.h) and `keys`.
-const Route* route_by_all_keys(
-    VirtualHost& vhost, const Message& message, std::vector<Bytes> keys, Route& out) {
-    Exchange* const exchange =
-        message.exchange().empty() ? nullptr : vhost.find_exchange(message.exchange());
-    if (exchange && exchange->type() == ExchangeType::topic)
-        if (std::optional<Bytes> exact = exact_key_of(message)) keys.push_back(std::move(*exact));
-    vhost.route(exchange, message, out, keys);
-    return &out;
-}
-
 }  // namespace
 
 void Publishing::publish(ChannelState& channel, Publish& command) {
-    const ByteView exchange = command.message->exchange();
-    const bool is_table_write = is_table_name(exchange) && channel.session->traits.stores_state;
-    // No alarm delays a session's state, which must share a commit with the publish before it.
-    if (is_table_write && exchange == ByteView(kSessionTable)) [[unlikely]]
-        return write_table(channel, command);
-    const std::uint64_t result_bytes = channel.session->result_bytes;
-    // An alarm that has let a publish pass must not block its retained copy and its packet ID.
-    if (core_.is_short(*command.message) && !command.is_will &&
-        !(is_table_write && core_.alarm.any())) [[unlikely]]
-        flow_control_.hold_back(*channel.session, *command.message);
-    // RabbitMQ stops reading between header and body.
-    if (channel.session->blocked && !command.message->body().empty() && !command.is_will)
-        [[unlikely]]
-        return flow_control_.hold_back(channel, command);
-    if (is_table_write) [[unlikely]]
-        return write_table(channel, command);
-    if (channel.session->is_mover) [[unlikely]] {
-        if (channel.session->moves_in() && last_death_queue(*command.message))
-            command.message = moved_copy(core_.pool, *command.message);
-        command.message.mutable_get()->set_provenance(Provenance::moved);
-        if (channel.session->moves_in()) return import_message(channel, command);
-    }
+    if (!flow_control_.admits(channel, command) || !prepare(channel, command)) return;
+    const Route* const route = this->route(channel, command);
+    if (route && !enqueue(*route, channel, command)) [[unlikely]]
+        leader_wait_.wait_with_publish(channel, std::move(command));
+}
+
+bool Publishing::prepare(ChannelState& channel, Publish& command) {
     if (const CoreRules& rules = core_.options.rules; rules.stamps.any()) [[unlikely]]
         command.message = with_stamps(core_.pool, *command.message, rules, core_.now.wall.count());
     const Properties properties(command.message->properties());
-    if (properties.has(amqp::property::kHeaders | amqp::property::kReplyTo) &&
-        !rewrite(channel, command))
-        return;
-    const Route* const route = command.was_permitted ? route_will(channel, *command.message)
-                               : command.more_keys   ? route_copies(channel, command)
-                                                     : this->route(channel, *command.message);
-    if (!route) return;
-    if (channel.mode == ChannelMode::transaction)
-        return transaction_buffer_.add(channel, command, *route);
-    if (channel.session->traits.stores_state && command.publish_seqno) [[unlikely]]
-        mark_publish(core_, *route, command.message);
-    if (dispatcher_.behind() > 0) [[unlikely]]
-        flow_control_.hold_back_if_behind(*channel.session, *route);
-    if (!route->elsewhere.empty() && leader_wait_.wait(channel, *route, command)) [[unlikely]] {
-        // The publish runs again, and a worker pays for its result only then.
-        channel.session->result_bytes = result_bytes;
-        return;
+    return !properties.has(amqp::property::kHeaders | amqp::property::kReplyTo) ||
+           rewrite(channel, command);
+}
+
+const Route* Publishing::route(ChannelState& channel, const Publish& command) {
+    return command.more_keys ? route_copies(channel, command) : route(channel, *command.message);
+}
+
+bool Publishing::enqueue(const Route& route, ChannelState& channel, Publish& command) {
+    if (channel.mode == ChannelMode::transaction) {
+        transaction_buffer_.add(channel, command, route);
+        return true;
     }
-    publish_to(*route, channel, command);
+    if (channel.session->traits.stores_state && command.publish_seqno) [[unlikely]]
+        mark_publish(core_, route, command.message);
+    if (dispatcher_.behind() > 0) [[unlikely]]
+        flow_control_.hold_back_if_behind(*channel.session, route);
+    if (!route.elsewhere.empty() && leader_wait_.must_wait(channel, route)) [[unlikely]]
+        return false;
+    publish_to(route, channel, command);
+    return true;
 }
 
 bool Publishing::publish_to(
@@ -333,52 +308,19 @@ Done Publishing::check_rights(ChannelState& channel, const Publish& command) {
         fail_publish(channel, publish_error(allowed.error().code, allowed.error().text));
         return nullptr;
     }
-    route_by_all_keys(*channel.session->vhost, message, *command.more_keys, copies_route_);
-    core_.client_work.add_route(copies_route_.passed);
-    return &copies_route_;
+    const Route& all = route_by_all_keys(*channel.session->vhost, message, *command.more_keys);
+    core_.client_work.add_route(all.passed);
+    return &all;
 }
 
-[[gnu::noinline]] const Route* Publishing::route_will(
-    ChannelState& channel, const Message& message) {
-    SessionState& session = *channel.session;
-    const Exchange* const exchange = session.vhost->find_exchange(message.exchange());
-    bool uses_earlier_grant = false;
-    if (session.access && exchange) {
-        Done allowed =
-            check_right(core_.topology, session, Right::write, "exchange", exchange->name());
-        if (allowed.has_value())
-            allowed = check_topic_right(
-                core_.topology, session, Right::write, *exchange, message.routing_key());
-        // The grant of the CONNECT counts if the login backend fails. A stop cannot wait for it.
-        uses_earlier_grant = session.access->lacks_answer()
-                                 ? core_.stopping
-                                 : allowed.has_error() && is_backend_outage(allowed.error().text);
-        if (uses_earlier_grant) session.access->running->wanted.reset();
-    }
-    if (!uses_earlier_grant && !route(channel, message)) return nullptr;
-    return route_by_all_keys(*session.vhost, message, {}, copies_route_);
-}
-
-/// Imports the message unchanged into the queue that the channel declared last. Its exchange and
-/// routing key only record how it reached the queue in the other broker, so they, CC and BCC are
-/// not routed.
-///
-/// A full queue drops nothing for such a message. It rejects the message and all later ones of the
-/// channel, because a rejected message would otherwise end up behind accepted ones. If another node
-/// has the queue, ForwardedPublishes applies this rule there.
-[[gnu::noinline]] void Publishing::import_message(ChannelState& channel, Publish& command) {
-    QueueEntry* const queue = channel.session->vhost->find_queue(channel.last_queue);
-    if (!queue) {
-        return sessions_.fail(
-            channel,
-            publish_error(ReplyCode::not_found, fmt::format("no queue '{}'", channel.last_queue)));
-    }
-    if (!channel.refuses_moves && queue->here)
-        channel.refuses_moves = enqueuer_.is_full(*queue->here, *command.message);
-    if (channel.refuses_moves) return nack_publish(core_, channel, command.publish_seqno);
-    Route route;
-    route.add(*queue);
-    if (!leader_wait_.wait(channel, route, command)) publish_to(route, channel, command);
+const Route& Publishing::route_by_all_keys(
+    VirtualHost& vhost, const Message& message, std::vector<Bytes> keys) {
+    Exchange* const exchange =
+        message.exchange().empty() ? nullptr : vhost.find_exchange(message.exchange());
+    if (exchange && exchange->type() == ExchangeType::topic)
+        if (std::optional<Bytes> exact = exact_key_of(message)) keys.push_back(std::move(*exact));
+    vhost.route(exchange, message, copies_route_, keys);
+    return copies_route_;
 }
 
 }  // namespace lvt::broker

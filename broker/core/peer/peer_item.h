@@ -203,7 +203,7 @@ struct StreamAttach {
     Attach attach;
 };
 
-/// The next publish is imported into a queue with a length limit. See Publishing::import_message.
+/// The next publish is imported into a queue with a length limit. See Moves::import_message.
 struct PeerImport {
     /// The incarnation of the importing channel.
     std::uint64_t channel = 0;

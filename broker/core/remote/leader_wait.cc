@@ -218,7 +218,7 @@ bool LeaderWait::has_waiting_publish(const SessionState& session) const {
     const auto publishes = [](const auto& one) {
         return one.second->server_awaited_until &&
                std::ranges::any_of(one.second->deferred, [](const LaneCommand& next) {
-                   return std::holds_alternative<Publish>(next);
+                   return publish_in(next) != nullptr;
                });
     };
     return !core_.stopping && !session.closing && std::ranges::any_of(session.channels, publishes);
@@ -240,14 +240,15 @@ bool LeaderWait::wait_with_close(SessionState& session, CloseSession& command) {
     return true;
 }
 
-bool LeaderWait::wait(ChannelState& channel, const Route& route, Publish& command) {
+bool LeaderWait::must_wait(const ChannelState& channel, const Route& route) const {
     const auto accepts = [&](const QueueEntry* queue) { return takes_publishes(queue); };
-    if (channel.server_given_up || channel.leaves_publishes_to_retries ||
-        std::ranges::all_of(route.elsewhere, accepts))
-        return false;
+    return !channel.server_given_up && !channel.leaves_publishes_to_retries &&
+           !std::ranges::all_of(route.elsewhere, accepts);
+}
+
+void LeaderWait::wait_with_publish(ChannelState& channel, LaneCommand command) {
     flow_control_.throttle(*channel.session);
     wait(channel, std::move(command));
-    return true;
 }
 
 bool LeaderWait::wait_for_deletion(

@@ -31,8 +31,10 @@ public:
     /// channel has waited too long.
     Done wait(ChannelState& channel, const QueueEntry& queue, std::optional<LaneCommand> command);
     void wait(ChannelState& channel, LaneCommand command);
-    /// Returns true, and parks the publish, if one of its queues has no leader.
-    bool wait(ChannelState& channel, const Route& route, Publish& command);
+    /// Returns true if a publish must wait, because a queue of its route has no leader.
+    bool must_wait(const ChannelState& channel, const Route& route) const;
+    /// Parks such a publish, and stops reading its connection.
+    void wait_with_publish(ChannelState& channel, LaneCommand command);
     /// Returns true, and parks tx.commit, if one of the transaction's queues has no leader.
     bool wait_with_commit(ChannelState& channel);
     /// Returns true if a channel of the connection waits for a leader, and has yet to publish.

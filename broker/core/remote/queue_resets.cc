@@ -40,7 +40,7 @@ bool has_reset_at_risk(const Topology& topology, const Peers& peers, const Chann
         deleted.insert(queue->name);
     ByteView last_declared = channel.last_queue;
     for (const LaneCommand& command : channel.deferred) {
-        if (const auto* const publish = std::get_if<Publish>(&command)) {
+        if (const auto* const publish = publish_in(command)) {
             const Message& message = *publish->message;
             if (message.exchange().empty() ? purged_late.contains(message.routing_key())
                                            : !purged_late.empty())

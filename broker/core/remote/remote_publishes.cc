@@ -100,7 +100,7 @@ struct RemotePublishes::Parts {
     bool is_awaited = false;
     /// The publish fails if all its queues pass it over.
     bool needs_queue = false;
-    /// See Publishing::import_message.
+    /// See Moves::import_message.
     bool is_import = false;
     bool is_redrive = false;
     /// See ShardPublish.

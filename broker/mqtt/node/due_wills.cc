@@ -158,13 +158,16 @@ void DueWills::publish(const Bytes& key, const StoredWill& will, std::uint64_t e
             config,
             parts_.now.wall);
     };
-    std::vector<MessagePtr> messages{
-        message_for(ShortView::asserted(config.exchange), ShortText::key_of(will.topic, config))};
+    MessagePtr message =
+        message_for(ShortView::asserted(config.exchange), ShortText::key_of(will.topic, config));
+    MessagePtr retained;
     if (will.retain)
-        messages.push_back(
-            message_for(kRetainedTable, ShortText::exact_key_of(will.topic, config)));
-    parts_.tables.publish(
-        name.vhost, std::move(messages), [this, key, name, epoch](bool is_accepted) {
+        retained = message_for(kRetainedTable, ShortText::exact_key_of(will.topic, config));
+    parts_.tables.publish_will(
+        name.vhost,
+        std::move(message),
+        std::move(retained),
+        [this, key, name, epoch](bool is_accepted) {
             registry_.release(key, kWillHolder);
             // After a stop or the loss of the majority, the table's next leader publishes the will.
             if (!is_accepted &&

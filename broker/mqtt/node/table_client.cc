@@ -27,22 +27,25 @@ TableClient::Link& TableClient::link_of(const Bytes& vhost) {
     return *open;
 }
 
-void TableClient::submit(Link& link, ChannelId channel, std::uint64_t seqno, MessagePtr message) {
-    Publish publish{link.core.id(), channel, false, seqno, std::move(message)};
-    publish.is_will = true;
-    link.core.submit(std::move(publish));
+void TableClient::submit_write(
+    Link& link, ChannelId channel, std::uint64_t seqno, MessagePtr entry) {
+    WriteTable command{link.core.id(), channel, seqno, std::move(entry)};
+    command.is_for_will = true;
+    link.core.submit(std::move(command));
 }
 
 void TableClient::write(const Bytes& vhost, MessagePtr entry, Done done) {
     Link& link = link_of(vhost);
     link.core.open_channel(kWriteChannel);
-    submit(link, kWriteChannel, done ? ++link.last_seqno : 0, std::move(entry));
+    submit_write(link, kWriteChannel, done ? ++link.last_seqno : 0, std::move(entry));
     if (done) link.writes.emplace(link.last_seqno, std::move(done));
 }
 
-void TableClient::publish(const Bytes& vhost, std::vector<MessagePtr> messages, Done done) {
+void TableClient::publish_will(
+    const Bytes& vhost, MessagePtr will, MessagePtr retained, Done done) {
     Link& link = link_of(vhost);
-    link.waiting.push_back({nullptr, nullptr, std::move(messages), std::move(done)});
+    link.waiting.push_back(
+        {nullptr, nullptr, std::move(will), std::move(retained), std::move(done)});
     start_jobs(link);
 }
 
@@ -50,7 +53,11 @@ void TableClient::read(
     const Bytes& vhost, ByteView table, ByteView filter, ByteView owner, Visit visit, Done done) {
     Link& link = link_of(vhost);
     link.waiting.push_back(
-        {read_table(table, "mqtt-table", filter, owner), std::move(visit), {}, std::move(done)});
+        {read_table(table, "mqtt-table", filter, owner),
+         std::move(visit),
+         {},
+         {},
+         std::move(done)});
     start_jobs(link);
 }
 
@@ -64,8 +71,11 @@ void TableClient::start_jobs(Link& link) {
         link.waiting.pop_front();
         link.core.open_channel(channel);
         if (job.read) link.core.submit(Consume{link.core.id(), channel, 1, std::move(job.read)});
-        for (MessagePtr& message : std::exchange(job.messages, {}))
-            submit(link, channel, ++job.unconfirmed, std::move(message));
+        if (job.will)
+            link.core.submit(
+                PublishWill{
+                    link.core.id(), channel, false, ++job.unconfirmed, std::move(job.will)});
+        if (job.retained) submit_write(link, channel, ++job.unconfirmed, std::move(job.retained));
     }
 }
 

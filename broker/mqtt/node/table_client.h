@@ -24,8 +24,8 @@ public:
 
     /// The writes of a virtual host keep their order. `done` may be null.
     void write(const Bytes& vhost, MessagePtr entry, Done done);
-    /// Publishes the messages in their order, whatever alarm there is.
-    void publish(const Bytes& vhost, std::vector<MessagePtr> messages, Done done);
+    /// Publishes the will, and then writes `retained` unless that is null. No alarm delays them.
+    void publish_will(const Bytes& vhost, MessagePtr will, MessagePtr retained, Done done);
     /// See read_table().
     void read(
         const Bytes& vhost, ByteView table, ByteView filter, ByteView owner, Visit visit,
@@ -48,7 +48,8 @@ private:
     struct Job {
         std::unique_ptr<amqp::BasicConsume> read;
         Visit visit;
-        std::vector<MessagePtr> messages;
+        MessagePtr will;
+        MessagePtr retained;
         Done done;
         std::size_t unconfirmed = 0;
         bool is_rejected = false;
@@ -67,7 +68,7 @@ private:
     };
 
     Link& link_of(const Bytes& vhost);
-    void submit(Link& link, ChannelId channel, std::uint64_t seqno, MessagePtr message);
+    static void submit_write(Link& link, ChannelId channel, std::uint64_t seqno, MessagePtr entry);
     void start_jobs(Link& link);
     void finish_job(Link& link, ChannelId channel, bool has_succeeded);
     void on_effect(Link& link, const LaneEffect& effect);

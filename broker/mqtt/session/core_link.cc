@@ -33,11 +33,9 @@ void CoreLink::may_read(ByteView exchange, ByteView key, Done done) {
         std::move(done));
 }
 
-void CoreLink::store(MessagePtr message, std::function<void(bool)> done) {
+void CoreLink::store(MessagePtr entry, std::function<void(bool)> done) {
     const std::uint64_t seqno = done ? ++last_seqno_ : 0;
-    submit(
-        kConsumeChannel,
-        Publish{core_.id(), kConsumeChannel, false, seqno, std::move(message), {}});
+    submit(kConsumeChannel, WriteTable{core_.id(), kConsumeChannel, seqno, std::move(entry)});
     if (done) stores_.emplace(seqno, std::move(done));
 }
 

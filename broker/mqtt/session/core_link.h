@@ -42,8 +42,8 @@ public:
     void acknowledge(ConsumerSlot slot, DeliveryIndex index) {
         core_.settle(kConsumeChannel, {slot, index, 1}, Outcome::ack);
     }
-    /// Publishes on kConsumeChannel. `done` learns whether the message is stored.
-    void store(MessagePtr message, std::function<void(bool)> done);
+    /// Writes to a table on kConsumeChannel. `done` learns whether the entry is stored.
+    void store(MessagePtr entry, std::function<void(bool)> done);
     /// `done` learns whether all earlier acknowledgements are durable.
     void confirm_acks(std::function<void(bool)> done);
     /// Returns the number of ready messages in the last queue.declare-ok.

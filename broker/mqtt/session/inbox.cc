@@ -138,11 +138,7 @@ MessagePtr Inbox::incoming_entry(PacketId id) {
 /// A single node writes the ID in the message's commit. It must not store the ID of a rejected
 /// message, because after a crash the client's repeat would pass for a duplicate.
 void Inbox::record_with_message(const PublishPacket& packet) {
-    MessagePtr entry = incoming_entry(packet.id);
-    awaited_.push_back({++last_seqno_, entry.get()});
-    Publish write{context_.core.id(), kPublishChannel, false, last_seqno_, std::move(entry)};
-    write.depends_on = packet.retain ? 2 : 1;
-    context_.link.submit(kPublishChannel, std::move(write));
+    write(incoming_entry(packet.id), true, packet.retain ? 2 : 1);
 }
 
 bool Inbox::prepare_identities(const PublishPacket& packet, ShortView key) {
@@ -170,7 +166,7 @@ Bytes Inbox::identities_value() {
 
 void Inbox::store_identities(bool is_confirmed) {
     if (extras().stores_identities)
-        submit(context_.entry(kIdentitiesKey, identities_value()), is_confirmed);
+        write(context_.entry(kIdentitiesKey, identities_value()), is_confirmed);
 }
 
 void Inbox::release_identity(PacketId id) {
@@ -185,22 +181,22 @@ void Inbox::on_release(PacketId id) {
     release_identity(id);
     if (extras().received.erase(id) == 0)
         return then(Step::pubcomp, id, Reason::packet_id_not_found);
-    if (context_.is_stored) submit(context_.entry(StoredSession::incoming_key(id), {}), true);
+    if (context_.is_stored) write(context_.entry(StoredSession::incoming_key(id), {}), true);
     then(Step::pubcomp, id);
 }
 
 void Inbox::publish_will(const PublishPacket& will, bool was_permitted) {
     const ShortText key = *ShortText::key_of(will.topic, context_.config);
-    submit_will(
-        build(will, ShortView::asserted(context_.config.exchange), key.view()), was_permitted);
-    if (will.retain) submit_will(build_retained(will, {.is_retained_will = was_permitted}), false);
-}
-
-void Inbox::submit_will(MessagePtr message, bool was_permitted) {
-    Publish will{context_.core.id(), kPublishChannel, true, 0, std::move(message)};
-    will.is_will = true;
-    will.was_permitted = was_permitted;
-    context_.link.submit(kPublishChannel, std::move(will));
+    const SessionId id = context_.core.id();
+    MessagePtr message = build(will, ShortView::asserted(context_.config.exchange), key.view());
+    PublishWill command{id, kPublishChannel, true, 0, std::move(message)};
+    command.was_permitted = was_permitted;
+    context_.link.submit(kPublishChannel, std::move(command));
+    if (!will.retain) return;
+    WriteTable retained{
+        id, kPublishChannel, 0, build_retained(will, {.is_retained_will = was_permitted})};
+    retained.is_for_will = true;
+    context_.link.submit(kPublishChannel, std::move(retained));
 }
 
 MessagePtr Inbox::build(
@@ -222,17 +218,25 @@ void Inbox::publish(const PublishPacket& packet, ShortView key, bool is_confirme
     const ShortView exchange = ShortView::asserted(context_.config.exchange);
     MappingOptions options;
     if (packet.qos == 2 && context_.is_stored) options.unique_id = extras().identities->of(packet);
-    submit(build(packet, exchange, key, options), is_confirmed, is_mandatory);
-    // The table checks no permission, but a denied publish closes the channel before this write.
-    if (packet.retain) submit(build_retained(packet), is_confirmed);
-}
-
-void Inbox::submit(MessagePtr message, bool is_confirmed, bool is_mandatory) {
-    if (is_confirmed) awaited_.push_back({++last_seqno_, message.get()});
-    const std::uint64_t seqno = is_confirmed ? last_seqno_ : 0;
+    MessagePtr message = build(packet, exchange, key, options);
+    const std::uint64_t seqno = is_confirmed ? await_confirm(*message) : 0;
     context_.link.submit(
         kPublishChannel,
-        Publish{context_.core.id(), kPublishChannel, is_mandatory, seqno, std::move(message), {}});
+        Publish{context_.core.id(), kPublishChannel, is_mandatory, seqno, std::move(message)});
+    // The table checks no permission, but a denied publish closes the channel before this write.
+    if (packet.retain) write(build_retained(packet), is_confirmed);
+}
+
+void Inbox::write(MessagePtr entry, bool is_confirmed, std::uint8_t depends_on) {
+    const std::uint64_t seqno = is_confirmed ? await_confirm(*entry) : 0;
+    WriteTable command{context_.core.id(), kPublishChannel, seqno, std::move(entry)};
+    command.depends_on = depends_on;
+    context_.link.submit(kPublishChannel, std::move(command));
+}
+
+std::uint64_t Inbox::await_confirm(const Message& message) {
+    awaited_.push_back({++last_seqno_, &message});
+    return last_seqno_;
 }
 
 void Inbox::then(Step step, PacketId id, Reason reason) {
@@ -292,7 +296,7 @@ void Inbox::answer(const Awaited& one, Reason reason) {
             extras().received.erase(one.id);
             if (context_.is_stored) forget_rejected(one.id);
         } else if (one.step == Step::record && is_open) {
-            submit(incoming_entry(one.id), true);
+            write(incoming_entry(one.id), true);
             awaited_.back() = {last_seqno_, nullptr, one.id, Step::pubrec, reason};
             return;
         }
@@ -312,7 +316,7 @@ void Inbox::reject_repeats(PacketId id) {
 }
 
 void Inbox::forget_rejected(PacketId id) {
-    submit(context_.entry(StoredSession::incoming_key(id), {}), false);
+    write(context_.entry(StoredSession::incoming_key(id), {}), false);
     if (!extras().identities) return;
     // A reason code ends the exchange. Without one, the client sends the same packet again.
     if (context_.version == Version::v5) extras().identities->release(id);

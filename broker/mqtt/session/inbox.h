@@ -110,9 +110,11 @@ private:
         MappingOptions options = {});
     MessagePtr build_retained(const PublishPacket& packet, MappingOptions options = {});
     void publish(const PublishPacket& packet, ShortView key, bool is_confirmed);
-    void submit_will(MessagePtr message, bool was_permitted);
     void record_with_message(const PublishPacket& packet);
-    void submit(MessagePtr message, bool is_confirmed, bool is_mandatory = false);
+    /// See WriteTable.
+    void write(MessagePtr entry, bool is_confirmed, std::uint8_t depends_on = 0);
+    /// Returns the publish_seqno for the message's command.
+    std::uint64_t await_confirm(const Message& message);
     /// Adds a step that follows the confirms of all earlier commands.
     void then(Step step, PacketId id, Reason reason = Reason::success);
     void send_answers();

@@ -18,7 +18,7 @@ constexpr std::size_t kLaneResumeBytes = 256 * 1024;
 std::uint64_t published_bytes(const CommandBatch& batch) {
     std::uint64_t bytes = 0;
     for (const LaneCommand& command : batch) {
-        if (const auto* const publish = std::get_if<Publish>(&command))
+        if (const auto* const publish = publish_in(command))
             bytes += publish->message->charge();
     }
     return bytes;

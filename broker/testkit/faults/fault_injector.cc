@@ -10,7 +10,7 @@ using broker::LaneEffect;
 
 bool FaultInjector::Victim::holds_back(const LaneCommand& command) const {
     return !held_commands.empty() || !silenced_by.empty() ||
-           (!blocked_by.empty() && std::holds_alternative<broker::Publish>(command));
+           (!blocked_by.empty() && broker::publish_in(command) != nullptr);
 }
 
 FaultInjector::Victim* FaultInjector::find(broker::SessionId id) {
@@ -85,7 +85,7 @@ void FaultInjector::take(Victim& victim, LaneCommand& command, Time now) {
         if (std::holds_alternative<broker::OpenChannel>(command))
             std::erase_if(victim.confirms, [&](auto& one) { return one.first.first == channel; });
         if (victim.doomed_channels.contains(channel)) return;
-        const auto* const publish = std::get_if<broker::Publish>(&command);
+        const auto* const publish = broker::publish_in(command);
         if (publish && victim.drops_publishes) {
             if (const std::uint64_t number = publish->publish_seqno)
                 injected_.push_back(broker::Confirm{victim.id, channel, false, number, number});
@@ -113,7 +113,7 @@ void FaultInjector::take(Victim& victim, LaneCommand& command, Time now) {
 
 bool FaultInjector::affect(
     Victim& victim, const Fault& fault, const Target& target, const LaneCommand& command) {
-    const auto* const publish = std::get_if<broker::Publish>(&command);
+    const auto* const publish = broker::publish_in(command);
     const FaultAction action = fault.action;
     if (action == FaultAction::nack && !fault.stores) {
         const std::uint64_t number = publish->publish_seqno;

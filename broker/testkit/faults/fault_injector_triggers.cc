@@ -17,8 +17,8 @@ std::string_view trigger_name(const broker::LaneCommand& command) {
     if (const auto* const perform = std::get_if<broker::Perform>(&command))
         return amqp::method_name(*perform->method);
     // MQTT's use of its tables is no action of the client.
-    if (const auto* const publish = std::get_if<broker::Publish>(&command))
-        return broker::is_table_name(publish->message->exchange()) ? "" : "basic.publish";
+    if (std::holds_alternative<broker::WriteTable>(command)) return "";
+    if (broker::publish_in(command)) return "basic.publish";
     if (const auto* const consume = std::get_if<broker::Consume>(&command))
         return broker::is_table_name(consume->method->queue) ? "" : "basic.consume";
     if (std::holds_alternative<broker::Cancel>(command)) return "basic.cancel";
@@ -88,7 +88,7 @@ std::optional<Fault> FaultInjector::fire(
 void FaultInjector::describe(
     const Client& client, const ClientChannel& channel, const broker::LaneCommand& command,
     Trigger& trigger, Target& target) const {
-    if (const auto* const publish = std::get_if<broker::Publish>(&command)) {
+    if (const auto* const publish = broker::publish_in(command)) {
         target.message = publish->message;
         trigger.is_confirmed = publish->publish_seqno != 0;
         const broker::VirtualHost* const vhost = core_.topology().find_vhost(client.vhost);

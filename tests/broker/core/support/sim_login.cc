@@ -1,4 +1,5 @@
 // Logs the clients of a simulated broker in.
+#include "broker/core/api/tables.h"
 #include "tests/broker/core/support/sim_broker.h"
 
 namespace lvt::broker {
@@ -64,6 +65,11 @@ void SimClient::pose_as_mqtt(CommandBatch& commands) const {
                 .has_light_channels = true};
         else if (auto* const open = std::get_if<OpenVhost>(&command))
             open->request->client_properties.add_string(kClientIdProperty, *mqtt_client_id_);
+        else if (
+            auto* const publish = std::get_if<Publish>(&command);
+            publish && is_table_name(publish->message->exchange()))
+            command = WriteTable{
+                publish->session, publish->channel, publish->publish_seqno, publish->message};
     }
 }
 

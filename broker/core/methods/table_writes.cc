@@ -1,4 +1,5 @@
-// These parts of Publishing handle the writes of MQTT connections to tables (api/tables.h).
+#include "broker/core/methods/table_writes.h"
+
 #include "broker/core/api/tables.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/cluster_changes.h"
@@ -35,7 +36,16 @@ MessagePtr with_owner(MessagePool& pool, const VirtualHost& vhost, const Message
 
 }  // namespace
 
-[[gnu::noinline]] void Publishing::write_table(ChannelState& channel, Publish& command) {
+bool TableWrites::admit(ChannelState& channel, WriteTable& command) {
+    // No alarm delays a session's state, which must share a commit with the publish before it.
+    if (command.is_for_will || command.message->exchange() == ByteView(kSessionTable)) return true;
+    // An alarm that has let a publish pass must not block its retained copy.
+    if (!core_.alarm.any()) flow_control_.check_resources(*channel.session, command);
+    return !flow_control_.holds_back(channel, command);
+}
+
+void TableWrites::perform(ChannelState& channel, WriteTable& command) {
+    if (!admit(channel, command)) return;
     const auto reply = [&](bool accepted) {
         if (command.publish_seqno == 0) return;
         if (!accepted) return nack_publish(core_, channel, command.publish_seqno);
@@ -56,16 +66,16 @@ MessagePtr with_owner(MessagePool& pool, const VirtualHost& vhost, const Message
     }
     Route route;
     route.add(*table);
-    if (leader_wait_.wait(channel, route, command)) return;
+    if (leader_wait_.must_wait(channel, route))
+        return leader_wait_.wait_with_publish(channel, std::move(command));
     if (has_owner) command.message = with_owner(core_.pool, vhost, *command.message);
     if (!command.message) return reply(true);
-    command.mandatory = false;
     command.message.mutable_get()->keep();
     command.message.mutable_get()->set_published_at_ms(core_.wall_ms());
-    enqueue_routed(route, channel, command, nullptr);
+    publishing_.enqueue_routed(route, channel, command, nullptr);
 }
 
-bool Publishing::create_table(ChannelState& channel, Publish& command) {
+bool TableWrites::create_table(ChannelState& channel, WriteTable& command) {
     PutQueue put;
     put.vhost = channel.session->vhost->name();
     put.name = command.message->exchange();
