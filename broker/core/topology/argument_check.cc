@@ -53,7 +53,7 @@ bool is_default(const ArgumentRule& rule, const std::optional<FieldValue>& value
     return !value || (!rule.fallback.empty() && value->string() == rule.fallback);
 }
 
-/// Returns why neither the queue's arguments nor its policy have what the declaration asks for.
+/// Returns why the option that the declaration asks for is not in effect on the queue.
 std::optional<Bytes> missing_option(
     const QueueEntry& queue, const QueueArgument& row, const amqp::Table& arguments) {
     const auto received = arguments.find(row.name);
@@ -65,9 +65,10 @@ std::optional<Bytes> missing_option(
     if (is_default(row.argument, current) && is_default(row.argument, received))
         return std::nullopt;
     if (auto why = difference(current, received)) return *why + "; a policy can change it";
-    if (!row.policy.is_of_deduplication) return std::nullopt;
-    if (!queue.is_stream && row.argument.value.allows(*received)) return std::nullopt;
-    return "the queue does not deduplicate with this value";
+    // A stored argument or a policy may have a value that is of no use to this queue.
+    if (contains(row.argument.types, queue.settings.type) && row.argument.value.allows(*received))
+        return std::nullopt;
+    return "this value has no effect on the queue";
 }
 
 const char* truth(bool value) { return value ? "true" : "false"; }

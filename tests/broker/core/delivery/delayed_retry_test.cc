@@ -73,6 +73,19 @@ TEST(DelayedRetry, ARedeclareMustNotAskForAnotherDelay) {
     }
 }
 
+TEST(DelayedRetry, ARedeclareMustNotAskAStreamForTheDelayOfItsPolicy) {
+    SimBroker broker;
+    amqp::QueueDeclare stream{.queue = "q", .durable = true};
+    stream.arguments.add_string("x-queue-type", "stream");
+    SimClient& client = retrying_client(broker, stream);
+    const amqp::Table keys =
+        amqp::Table().add_string("max-age", "1h").add_int("delayed-retry-min", 1000);
+    const PutPolicy policy{"/", "p", false, "", "all", 0, keys};
+    ASSERT_EQ(broker.administer(ChangeDefinitions{{policy}, {}}).outcome, AdminOutcome::done);
+    stream.arguments.add_int("x-delayed-retry-min", 1000);
+    EXPECT_TRUE(client.call<amqp::ChannelClose>(1, stream).reply_text.contains("has no effect"));
+}
+
 TEST(DelayedRetry, OtherMessagesAreDeliveredMeanwhile) {
     SimBroker broker;
     SimClient& client = retrying_client(broker, retrying_queue("all"));
