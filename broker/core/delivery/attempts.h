@@ -4,7 +4,8 @@
 // A delivery raises QueuedMessage::delivery_count at once, and a requeue takes that back if the
 // message has not failed. Before a client can begin a redelivered message of a queue with a limit,
 // the raised count is on disk, so a crash leaves it there. That is done only for a consumer's
-// oldest message, because one failure charges one message.
+// oldest message, because one failure charges one message. If an ack makes a message the oldest, its
+// count shares the ack's commit, for which the in-process client waits before it calls its handler.
 #pragma once
 
 #include "broker/core/context/core_context.h"

@@ -397,7 +397,8 @@ bool Paging::write_pages(std::uint64_t enough, std::uint64_t head_bytes) {
     });
     const std::uint64_t page_bytes = std::max(2 * head_bytes, kPageBytesMin);
     const std::uint64_t large = head_bytes + page_bytes;
-    // After a crash, a whole backlog looks requeued. A missed late ack only repeats a message.
+    // Requeued messages stay unless memory is short, because a late ack cannot find a message in a
+    // page. After a crash, a whole backlog looks requeued. A missed late ack only repeats a message.
     const std::uint64_t held_max = core_.options.unacked_bytes_max;
     const bool is_short =
         core_.alarm.memory || (held_max > 0 && core_.topology.resident_bytes() >
