@@ -1,8 +1,9 @@
 // ReadGate delays reads from disk until the messages that they bring fit into memory.
 //
-// It compares all messages in memory, whoever holds them, with CoreOptions::message_bytes_max.
-// Reads of small messages always pass, because Paging bounds what they add. So clients that hold
-// large messages for a long time cannot stop the queues of small ones.
+// It compares all messages in memory, in queues, commits and connections alike, with
+// CoreOptions::message_bytes_max. Reads of small messages always pass, because Paging bounds what
+// they add. So clients that hold large messages for a long time cannot stop the queues of small
+// ones.
 #pragma once
 
 #include "broker/core/context/core_context.h"

@@ -18,8 +18,8 @@ namespace lvt::broker {
 
 class MessageChunk;
 
-/// Counts the bytes of a broker's messages in memory, whoever holds them. A message counts from its
-/// completion, and small ones count by their chunks.
+/// Counts the bytes of all messages in a broker's memory. A message counts from its completion, and
+/// small ones count by their chunks.
 using MessageGauge = std::shared_ptr<std::atomic<std::uint64_t>>;
 
 /// Says how a message comes to a queue, which decides whether the queue may drop it as a duplicate
