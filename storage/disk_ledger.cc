@@ -42,12 +42,16 @@ std::uint64_t DiskLedger::total_bytes() const {
     return total_bytes_;
 }
 
+std::uint64_t DiskLedger::promised_bytes() const {
+    return store_.options.ballast_bytes + store_.options.segment_bytes + reserved_bytes() +
+           page_bytes_;
+}
+
 std::optional<std::uint64_t> DiskLedger::unreserved_bytes(std::uint64_t journal_bytes) const {
     if (journal_waits_ || chunks_wait_ > 0) return 0;
     // A write ends a reservation only after it has taken its space, so this order counts it twice
     // rather than not at all.
-    const std::uint64_t promised = store_.options.ballast_bytes + store_.options.segment_bytes +
-                                   reserved_bytes() + page_bytes_;
+    const std::uint64_t promised = promised_bytes();
     const std::uint64_t ballast = ballast_.size();
     const Result<std::uint64_t> free = store_.free_bytes();
     if (free.has_error()) return std::nullopt;
@@ -57,12 +61,19 @@ std::optional<std::uint64_t> DiskLedger::unreserved_bytes(std::uint64_t journal_
     return available - std::min(available, promised);
 }
 
-bool DiskLedger::can_write(std::uint64_t bytes, bool frees_segment) const {
+bool DiskLedger::can_write(
+    std::uint64_t bytes, bool frees_segment, std::uint64_t journal_bytes) const {
     const Result<std::uint64_t> free = store_.free_bytes();
-    if (free.has_error() || bytes + kBallastPieceBytes <= *free) return true;
+    if (free.has_error()) return true;
+    const std::uint64_t room = *free + ballast_.size();
+    // What the ballast has released belongs to it again as soon as it is free.
+    const std::uint64_t whole = ballast_.is_used() ? ballast_.wanted_size() : ballast_.size();
+    if (bytes + kBallastPieceBytes + whole <= room) return true;
+    if (!frees_segment) return false;
     // The state alone needs about one piece, and may always have it.
-    const std::uint64_t kept = bytes < kBallastPieceBytes ? 0 : ballast_.wanted_size() / 2;
-    return frees_segment && bytes + kept < *free + ballast_.size();
+    if (bytes < kBallastPieceBytes) return bytes < room;
+    // A program that has taken promised space may take the released ballast too.
+    return promised_bytes() <= room + journal_bytes && bytes + ballast_.wanted_size() / 2 < room;
 }
 
 bool DiskLedger::make_room_for_journal() {

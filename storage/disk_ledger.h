@@ -39,8 +39,8 @@ public:
     /// `journal_bytes` is the size of the segments in use. Returns nothing if the volume has no size.
     std::optional<std::uint64_t> unreserved_bytes(std::uint64_t journal_bytes) const;
     /// Returns true if a retirement can write this much without a wait. One that frees a segment
-    /// may borrow half of the ballast.
-    bool can_write(std::uint64_t bytes, bool frees_segment) const;
+    /// may borrow half of the ballast, as long as the volume has all that is promised.
+    bool can_write(std::uint64_t bytes, bool frees_segment, std::uint64_t journal_bytes) const;
 
     bool journal_waits() const { return journal_waits_; }
     /// Returns whether the journal should try again. It may have all of the ballast, because
@@ -64,6 +64,8 @@ private:
         Lsn last;
         std::uint64_t bytes = 0;
     };
+
+    std::uint64_t promised_bytes() const;
 
     StoreContext& store_;
     Ballast& ballast_;

@@ -15,8 +15,6 @@ constexpr Milliseconds kQuietTime{1500};
 constexpr std::uint64_t kRoundDivisor = 32;
 /// Smaller tables are not worth a snapshot.
 constexpr std::uint64_t kUntidyTableBytes = std::uint64_t{8} << 20;
-/// With less free space, a volume counts as full.
-constexpr std::uint64_t kFullBytes = std::uint64_t{1} << 20;
 
 }  // namespace
 
@@ -130,19 +128,16 @@ Lsn Retirer::choose_target(const Round& round, const StateSnapshot& snapshot) co
     // copies one segment, which the working area covers, or a small part of what is free.
     const Result<std::uint64_t> free = store_.free_bytes();
     const std::uint64_t round_bytes_max = free.has_value() ? *free / kRoundDivisor : UINT64_MAX;
-    // Whoever has filled the volume may take the ballast too. The flush would then wait, and keep a
-    // purge from freeing the tables, which is not worth the space of a smaller journal.
-    const bool may_borrow = free.has_error() || *free >= kFullBytes ||
-                            table_bytes_ <= std::max(kUntidyTableBytes, journal_.log().bytes());
     Lsn target = applied_;
     while (target < round.wanted) {
         const std::optional<Lsn> end = journal_.log().next_segment_end(target);
         const Lsn next = std::min(end.value_or(round.wanted), round.wanted);
         const bool is_first = target == applied_;
         const std::uint64_t bytes = std::min(ledger_.reserved_bytes(next), live_bytes);
-        const bool fits = is_first ? round.needed > applied_ ||
-                                         ledger_.can_write(bytes, may_borrow && next == end)
-                                   : bytes <= round_bytes_max;
+        const bool fits = is_first
+                              ? round.needed > applied_ ||
+                                    ledger_.can_write(bytes, next == end, journal_.log().bytes())
+                              : bytes <= round_bytes_max;
         if (!fits) break;
         target = next;
     }
@@ -156,8 +151,6 @@ Result<void> Retirer::finish_round(Lock& lock) {
     lock.unlock();
     const Lsn target = choose_target(round, snapshot);
     const bool advances = target > applied_;
-    const bool is_optional = round.needed <= applied_;
-    const std::uint64_t ballast_before = ballast_.size();
     // Without a retirement the snapshot is not stored, so it must not be ahead of the journal. A
     // crash would bring back a queue without its tables.
     const bool is_used = advances || (cold_.db() != nullptr && !snapshot.is_ahead_of_journal);
@@ -181,9 +174,6 @@ Result<void> Retirer::finish_round(Lock& lock) {
     if (is_used) on_retired_(target, is_thorough);
     give_back(target, round.relief.has_value());
     store_.events().on_retired(target);
-    // The next round must not count on the freed space before it is clear that nobody else takes it.
-    if (is_optional && ballast_.size() < ballast_before)
-        store_.pause(kWatchInterval, StoreContext::Phase::stopping);
     return {};
 }
 
