@@ -153,7 +153,7 @@ bool Publishing::enqueue_routed(
     if (send.message) {
         const ByteView exchange = send.message->exchange();
         Queue* const target = exchange.empty() ? &queue : delay_queue_beside(queue.entry, exchange);
-        if (!target || queue.stays_empty)
+        if (!target || queue.stays_empty || !core_.disk.fits(target->entry, *send.message))
             return nack_publish(core_, channel, command.publish_seqno);
         const Route route{{target}, {}, nullptr, false};
         Publish publish{command.session, command.channel, false, 0, std::move(send.message), {}};

@@ -28,6 +28,18 @@ protected:
     }
 };
 
+TEST_F(RestartTest, ADeduplicatedSendWithoutDiskSpaceFailsAndCanBeRepeated) {
+    create("q.fifo", {{"FifoQueue", "true"}, {"ContentBasedDeduplication", "true"}});
+    const boost::json::object fields{
+        {"QueueUrl", "q.fifo"}, {"MessageBody", "a"}, {"MessageGroupId", "g"}};
+    core_->renew_disk_credit(0);
+    EXPECT_EQ(error("SendMessage", fields), ErrorCode::service_unavailable);
+    core_->renew_disk_credit(1'000'000);
+    call("SendMessage", fields);
+    restart();
+    EXPECT_EQ(bodies("q.fifo"), "a");
+}
+
 TEST_F(RestartTest, AStopKeepsTheVisibilityTimeoutOfAQueueWithDelayedRetries) {
     amqp::Table retry;
     retry.add_string("delayed-retry-type", "failed").add_long("delayed-retry-min", 1000);
