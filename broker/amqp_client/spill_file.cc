@@ -2,7 +2,6 @@
 
 #include <fcntl.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -32,13 +31,13 @@ OwnedFd open_unnamed(const std::string& directory) {
 }
 
 /// Spilled bytes must not raise the disk alarm, which would block the links that free them.
-bool has_disk_room(const OwnedFd& file, std::uint64_t bytes, std::uint64_t alarm_bytes) {
-    struct statvfs volume{};
+bool has_disk_room(const SpillPlace& place, std::uint64_t bytes) {
+    const std::optional<Volume> volume = place.volume();
     // A file system that reports no size has no limit, or fails the write.
-    if (::fstatvfs(file.get(), &volume) != 0 || volume.f_blocks == 0) return true;
-    const std::uint64_t spared = std::min<std::uint64_t>(
-        kSparedDiskBytes, volume.f_blocks * volume.f_frsize / kSparedDiskDivisor);
-    return volume.f_bavail * volume.f_frsize >= bytes + std::max(spared, alarm_bytes + spared / 8);
+    if (!volume) return true;
+    const std::uint64_t spared =
+        std::min(kSparedDiskBytes, volume->total_bytes / kSparedDiskDivisor);
+    return volume->free_bytes >= bytes + std::max(spared, place.alarm_bytes + spared / 8);
 }
 
 /// Repeats pread() or pwrite() until all bytes are done.
@@ -53,17 +52,27 @@ bool complete_io(Call call, const OwnedFd& file, Byte* data, std::size_t size, s
     return true;
 }
 
-bool has_less_free(const std::string& directory, std::uint64_t bytes) {
-    struct statvfs volume{};
-    return ::statvfs(directory.c_str(), &volume) == 0 && volume.f_blocks > 0 &&
-           volume.f_bavail * volume.f_frsize < bytes;
+bool has_less_free(const SpillPlace& place, std::uint64_t bytes) {
+    const std::optional<Volume> volume = place.volume();
+    return volume && volume->free_bytes < bytes;
 }
 
 }  // namespace
 
-bool SpillPlace::is_short() const { return has_less_free(directory, alarm_bytes); }
+std::optional<Volume> SpillPlace::volume() const {
+    if (measure_stated && !stated) stated = measure_stated();
+    if (stated)
+        return Volume{
+            stated->total_bytes, stated->free_bytes - std::min(stated->free_bytes, used_bytes)};
+    const Result<Volume> found = volume_of(directory);
+    if (found.has_error() || found->total_bytes == 0) return std::nullopt;
+    return *found;
+}
+
+bool SpillPlace::is_short() const { return has_less_free(*this, alarm_bytes); }
 
 void SpillPlace::measure() {
+    stated.reset();
     used_bytes = 0;
     for (const auto& one : files) {
         struct stat status{};
@@ -71,7 +80,7 @@ void SpillPlace::measure() {
             used_bytes += static_cast<std::uint64_t>(status.st_size);
     }
     is_crowded = allowance_bytes > 0 && used_bytes > allowance_bytes / 2 &&
-                 has_less_free(directory, alarm_bytes + kCrowdedFreeBytes);
+                 has_less_free(*this, alarm_bytes + kCrowdedFreeBytes);
 }
 
 std::optional<Bytes> SpilledBytes::read() const {
@@ -93,11 +102,11 @@ std::shared_ptr<const SpilledBytes> SpillFile::write(ByteView bytes) {
         std::erase_if(place_.files, [](const auto& one) { return one.expired(); });
         place_.files.push_back(file_);
     }
-    if (!has_disk_room(*file, bytes.size(), place_.alarm_bytes))
-        return fail("the disk is nearly full");
+    if (!has_disk_room(place_, bytes.size())) return fail("the disk is nearly full");
     if (!complete_io(::pwrite, *file, bytes.data(), bytes.size(), end_))
         return fail(std::strerror(errno));
     place_.error.clear();
+    place_.used_bytes += bytes.size();
     const std::uint64_t offset = std::exchange(end_, end_ + bytes.size());
     return std::make_shared<const SpilledBytes>(
         SpilledBytes{std::move(file), offset, bytes.size(), std::hash<ByteView>()(bytes)});

@@ -4,10 +4,12 @@
 // synced, because the source still has each message that is not acknowledged.
 #pragma once
 
+#include "broker/config/host/machine.h"
 #include "protocol/base/bytes.h"
 #include "protocol/base/owned_fd.h"
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -31,6 +33,11 @@ struct SpilledBytes {
 struct SpillPlace {
     /// If it is empty, everything stays in memory.
     std::string directory;
+    /// Returns the volume as `store.volume_size` limits it, where files without a name take no
+    /// space. It is empty without that setting.
+    std::function<Volume()> measure_stated;
+    /// This caches its result until the next measure().
+    mutable std::optional<Volume> stated;
     /// There may be a disk alarm when less than this is free.
     std::uint64_t alarm_bytes = 0;
     /// The disk alarm counts this much of the files as free space. 0 means that it watches no disk.
@@ -43,6 +50,8 @@ struct SpillPlace {
     std::string error;
     std::vector<std::weak_ptr<const OwnedFd>> files;
 
+    /// Returns nothing if the volume has no size.
+    [[nodiscard]] std::optional<Volume> volume() const;
     /// Returns true if other files have grown so much that the spilled bytes should leave the disk.
     [[nodiscard]] bool is_short() const;
     /// Updates `used_bytes` and `is_crowded`.

@@ -78,6 +78,9 @@ public:
     std::uint64_t disk_alarm_bytes() const {
         return limits_.disk_free_bytes + limits_.disk_reserve_bytes / 4 * 5;
     }
+    std::uint64_t spilled_bytes() const {
+        return hooks_.spilled_bytes ? hooks_.spilled_bytes() : 0;
+    }
     /// Returns how much of the spill files counts as free space, because an alarm would block the
     /// links that free them.
     std::uint64_t spill_allowance_bytes() const {

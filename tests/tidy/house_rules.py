@@ -42,7 +42,7 @@ BROKER_SEES = {
     "stomp": FEATURE | {"session", "core", "auth", "config"},
     "mqtt": FEATURE | {"session", "core", "auth", "config"},
     "testkit": FEATURE | {"sqs", "links", "net", "session", "core"},
-    "amqp_client": {"net", "core"},
+    "amqp_client": {"net", "core", "config"},
     "ctl": {"net", "core", "auth", "config", "amqp_client", "links"},
     "bench": {"amqp_client", "config"},
     "node": {"management", "net", "amqp", "session", "core", "auth", "config"},

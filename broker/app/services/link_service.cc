@@ -71,6 +71,12 @@ public:
         parts.spill_directory =
             config.data_dir.empty() ? std::filesystem::temp_directory_path(error) : config.data_dir;
         parts.spill_allowance_bytes = node_.watch->spill_allowance_bytes();
+        if (config.storage.volume_bytes > 0 && !config.data_dir.empty()) {
+            parts.stated_volume = [&config] {
+                const Result<Volume> volume = data_volume_of(config);
+                return volume.has_value() ? *volume : Volume();
+            };
+        }
         parts.disk_alarm_bytes = [this] { return node_.watch->disk_alarm_bytes(); };
         if (node_.member) join(*node_.member, parts);
         links_ = std::make_unique<LinkSupervisor>(std::move(parts));

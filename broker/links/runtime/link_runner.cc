@@ -66,6 +66,7 @@ LinkRunner::LinkRunner(Parts parts)
     shared_->loop = &loop_;
     endpoints_.spill_place.directory = parts_.spill_directory;
     endpoints_.spill_place.allowance_bytes = parts_.spill_allowance_bytes;
+    endpoints_.spill_place.measure_stated = parts_.stated_volume;
     endpoints_.connect_local = [this](bool trusted) { return connect_local(trusted); };
     thread_ = named_thread("links", [this] { run_guarded(loop_, parts_.on_fatal); });
 }

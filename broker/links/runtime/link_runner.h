@@ -28,6 +28,8 @@ public:
         /// Waiting links keep their messages in unnamed files here.
         std::string spill_directory;
         std::uint64_t spill_allowance_bytes = 0;
+        /// See SpillPlace::measure_stated.
+        std::function<Volume()> stated_volume = nullptr;
     };
     struct Wanted {
         LinkPlan plan;

@@ -296,7 +296,8 @@ private:
                 [this] { check(); },
                 parts.on_fatal,
                 parts.spill_directory,
-                parts.spill_allowance_bytes});
+                parts.spill_allowance_bytes,
+                parts.stated_volume});
         runner_->apply(
             std::move(wanted), std::move(defined), parts.watermark(), parts.disk_alarm_bytes());
         return true;

@@ -4,6 +4,7 @@
 // Links run on one thread, which exists only while this node runs a link.
 #pragma once
 
+#include "broker/config/host/machine.h"
 #include "broker/core/api/admin_request.h"
 #include "broker/links/runtime/link_status.h"
 #include "protocol/base/log_sink.h"
@@ -62,6 +63,8 @@ public:
         std::string spill_directory = {};
         /// The disk alarm counts this much of those files as free space.
         std::uint64_t spill_allowance_bytes = 0;
+        /// See SpillPlace::measure_stated.
+        std::function<Volume()> stated_volume = nullptr;
         /// Returns the free bytes below which there may be a disk alarm.
         std::function<std::uint64_t()> disk_alarm_bytes = [] { return 0; };
         // These two are empty without a cluster.
