@@ -139,7 +139,13 @@ void Application::make_watch() {
 
 std::optional<std::uint64_t> Application::check_space(std::uint64_t wanted_bytes) {
     if (!node_.store) return std::nullopt;
-    const std::optional<std::uint64_t> unreserved = node_.store->check_space(wanted_bytes);
+    // The store knows nothing of replicas. Spill files have no names, so it finds them only in the
+    // file system's free space, and not in a directory of a stated size.
+    const std::uint64_t others =
+        node_.core->replica_disk_bytes() +
+        (node_.config.storage.volume_bytes > 0 ? node_.watch->spilled_bytes() : 0);
+    std::optional<std::uint64_t> unreserved = node_.store->check_space(wanted_bytes + others);
+    if (unreserved) *unreserved -= std::min(*unreserved, others);
     if (node_.core->renew_disk_credit(unreserved.value_or(UINT64_MAX)))
         node_.thread->call([](Core& core, Time now) { core.on_disk_credit(now); });
     return unreserved;

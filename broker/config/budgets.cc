@@ -30,7 +30,10 @@ Budgets budgets_of(const Config& config, std::uint64_t volume_bytes) {
         config.memory_limit_bytes > 0 ? config.memory_limit_bytes : 1024 * kMegabyte;
     budgets.resident_bytes_max = std::clamp(memory / 8, 4 * kMegabyte, 32 * kMegabyte);
     budgets.unsynced_bytes_max = std::clamp(memory / 16, kMegabyte, 16 * kMegabyte);
-    budgets.shard_log_bytes_max = std::clamp(memory / 32, kMegabyte, 16 * kMegabyte);
+    // A replica reserves disk space for its logs too.
+    budgets.shard_log_bytes_max = std::min(
+        std::clamp(memory / 32, kMegabyte, 16 * kMegabyte),
+        volume_bytes > 0 ? volume_bytes / 128 : UINT64_MAX);
     budgets.unacked_bytes_max = static_cast<std::uint64_t>(
         static_cast<double>(config.memory_limit_bytes) * config.unacked_memory_ratio);
     if (config.memory_limit_bytes > 0) {

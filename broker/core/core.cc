@@ -88,7 +88,7 @@ void CoreState::on_stream_ended(RemoteNode& peer) {
     if (auto deletions = silent_nodes_.on_stream_ended(peer); !deletions.empty())
         (void)changes_.propose(ChangeDefinitions{std::move(deletions), {}}, Proposal::Nothing{});
     confirms_.lose_publishes(peer);
-    core_.disk.set_peer(peer.id, DiskCredit::kAmpleBytes);
+    core_.disk.forget_peer(peer.id);
     flow_control_.refresh();
 }
 
@@ -114,11 +114,12 @@ void CoreState::settle_up_to(storage::Lsn lsn) {
 }
 
 bool CoreState::renew_disk_credit(std::uint64_t unreserved_bytes) {
-    const std::uint64_t reported = core_.disk.reported_bytes();
-    core_.disk.renew(unreserved_bytes);
+    std::uint64_t in_transit = core_.commits.unsynced_bytes();
+    for (const auto& [id, peer] : peers_.all()) in_transit += peer->unanswered_bytes;
+    const bool has_news =
+        core_.disk.renew({unreserved_bytes, in_transit, !core_.topology.shards().empty()});
     core_.own_queues.measure(core_.topology, core_.now.monotonic, core_.log);
-    return flow_control_.holds_any() ||
-           (core_.clustered() && core_.disk.reported_bytes() != reported);
+    return flow_control_.holds_any() || (core_.clustered() && has_news);
 }
 
 void CoreState::on_disk_credit(Time now) {

@@ -89,6 +89,9 @@ public:
     virtual bool renew_disk_credit(std::uint64_t unreserved_bytes) = 0;
     /// Reports the credit to the other nodes, and resumes the publishers that wait for it.
     virtual void on_disk_credit(Time now) = 0;
+    /// Returns the disk space that this node's replicas need for the entries of their logs, which
+    /// they cannot refuse. A measurement must count it as reserved.
+    virtual std::uint64_t replica_disk_bytes() const = 0;
     /// Charges `bytes` like a definition until `share` ends, if `spare_bytes` more would fit too.
     /// Otherwise it returns false. The share must not outlive the core.
     virtual bool reserve_memory(

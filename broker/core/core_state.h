@@ -126,6 +126,7 @@ public:
     void set_pinned_bytes_max(std::uint64_t bytes) override { core_.pinned.set_limit(bytes); }
     bool renew_disk_credit(std::uint64_t unreserved_bytes) override;
     void on_disk_credit(Time now) override;
+    std::uint64_t replica_disk_bytes() const override { return shards_.disk_bytes(); }
     bool reserve_memory(
         MemoryShare& share, std::uint64_t bytes, std::uint64_t spare_bytes) override;
     AlarmState alarm() const override { return core_.own_alarm; }

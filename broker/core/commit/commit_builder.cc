@@ -367,7 +367,7 @@ void CommitBuilder::write_changes(
     }
 }
 
-void CommitBuilder::take_replicated(const Topology& topology, ShardLog& log) {
+std::uint64_t CommitBuilder::take_replicated(const Topology& topology, ShardLog& log) {
     Queues queues(topology);
     const auto shard_of = [&](const Target& target) {
         const QueueEntry& entry = queues.find(target.queue)->entry;
@@ -375,6 +375,7 @@ void CommitBuilder::take_replicated(const Topology& topology, ShardLog& log) {
     };
     std::uint64_t next = messages_added_ - pending_.size();
     std::size_t replicated = 0;
+    std::uint64_t bytes = 0;
     for (Pending& pending : pending_) {
         const std::uint64_t written = next++;
         if (!find_live_targets(pending, queues)) continue;
@@ -393,6 +394,7 @@ void CommitBuilder::take_replicated(const Topology& topology, ShardLog& log) {
                 write_to_shard(log, shard, written, pending, {of_shard, live_targets_.end()});
             if (!attached_ids_.empty()) write_attached_ids(record, shard, written);
             ++replicated;
+            bytes += written_bytes(*pending.message);
             live_targets_.erase(of_shard, live_targets_.end());
         }
         std::ranges::copy(live_targets_, targets_.begin() + pending.first_target);
@@ -407,6 +409,7 @@ void CommitBuilder::take_replicated(const Topology& topology, ShardLog& log) {
         write_changes(record, *queue, nullptr);
         return true;
     });
+    return bytes;
 }
 
 storage::RecordWriter& CommitBuilder::write_to_shard(

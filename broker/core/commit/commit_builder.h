@@ -96,8 +96,8 @@ public:
 
     /// Since the start.
     std::uint64_t messages_added() const { return messages_added_; }
-    /// Takes out what the next commit would say of them.
-    void take_replicated(const Topology& topology, ShardLog& log);
+    /// Takes out what the next commit would say of them. Returns the size of the logged messages.
+    std::uint64_t take_replicated(const Topology& topology, ShardLog& log);
     /// A shard's nodes have agreed on this payload, which says `said`. It goes with the next commit, whatever that is made for.
     void add_agreed(ByteView payload, std::vector<QueueLogEntry> said);
     /// The same without messages.

@@ -79,18 +79,16 @@ void FlowControl::on_alarm(AlarmState alarm) {
 
 void FlowControl::send_alarm(RemoteNode& peer) const {
     const AlarmState& own = core_.own_alarm;
-    const std::uint64_t unreserved =
-        own.disk_is_local ? DiskCredit::kAmpleBytes : core_.disk.reported_bytes();
-    tell(
-        peer,
-        PeerAlarm{own.memory, own.disk && !own.disk_is_local, unreserved, own.spares_workers});
+    DiskReport space = core_.disk.report_for(peer.id);
+    if (own.disk_is_local) space.unreserved_bytes = DiskCredit::kAmpleBytes;
+    tell(peer, PeerAlarm{own.memory, own.disk && !own.disk_is_local, space, own.spares_workers});
 }
 
 bool FlowControl::take_alarm(RemoteNode& peer, const PeerItem& item) {
     const auto* const alarm = std::get_if<PeerAlarm>(&item);
     if (!alarm) return false;
     peer.alarm = {alarm->memory, alarm->disk, alarm->spares_workers};
-    core_.disk.set_peer(peer.id, alarm->unreserved_bytes);
+    core_.disk.set_peer(peer.id, alarm->space);
     refresh();
     release_if_any();
     return true;

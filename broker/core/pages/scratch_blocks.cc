@@ -52,7 +52,7 @@ void ScratchBlocks::write_waiting() {
 void ScratchBlocks::write(Place block) {
     const auto waiting = waiting_.extract(block);
     if (!waiting) return;
-    core_.disk.charge_sent(waiting.mapped().size());
+    core_.disk.charge_page(waiting.mapped().size());
     waiting_bytes_ -= waiting.mapped().size();
     core_.output.store.emplace_back(
         WritePageRequest{storage::PageId(block), std::move(waiting.mapped())});

@@ -224,7 +224,8 @@ void item_fields(Item& item, Archive& archive) {
     else if constexpr (std::is_same_v<T, ConsumerCancelled>)
         all(item.session, item.channel, item.slot);
     else if constexpr (std::is_same_v<T, PeerAlarm>)
-        all(item.memory, item.disk, item.unreserved_bytes, item.spares_workers);
+        all(item.memory, item.disk, item.space.unreserved_bytes, item.space.delivered_bytes,
+            item.space.covered_bytes, item.spares_workers);
     else if constexpr (std::is_same_v<T, PeerDirectReply>)
         all(item.vhost, item.name, item.message);
     else

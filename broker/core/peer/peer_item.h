@@ -65,12 +65,20 @@ struct PeerRefused {
     std::uint64_t number = 0;
 };
 
+/// See DiskCredit.
+struct DiskReport {
+    std::uint64_t unreserved_bytes = UINT64_MAX;
+    /// The sender has had other nodes store this much since its start.
+    std::uint64_t delivered_bytes = 0;
+    /// The sender has measured its figure after the receiver had reported these `delivered_bytes`.
+    std::uint64_t covered_bytes = 0;
+};
+
 /// Resource alarms of the node, when they change and at the beginning.
 struct PeerAlarm {
     bool memory = false;
     bool disk = false;
-    /// See DiskCredit::reported_bytes().
-    std::uint64_t unreserved_bytes = UINT64_MAX;
+    DiskReport space = {};
     /// See AlarmState.
     bool spares_workers = false;
 };

@@ -266,6 +266,9 @@ void RemotePublishes::send_parts(
         }
         return item;
     };
+    const std::size_t copies =
+        parts.leaderless.size() + parts.led_elsewhere.size() + parts.storing.size();
+    core_.disk.charge_sent(copies * parts.message->charge());
     for (ShardPublish& publish : parts.led_here) retries_.keep_own(to_keep(publish));
     for (ShardPublish& publish : parts.leaderless) {
         publish.mark = retries_.next_mark(publish.shard);

@@ -91,6 +91,16 @@ void ShardReplica::on_copied(LogIndex index) {
     note_applied(index);
 }
 
+std::uint64_t ShardReplica::disk_bytes() const {
+    // A member that lags by more than the leader's log copies the queues, and asks for that space.
+    std::uint64_t bytes = core_.options.shard_log_bytes_max;
+    const cluster::LogStore& log = group_.log();
+    for (LogIndex at = std::max(next(applied_), log.first()); at <= log.last(); at = next(at))
+        bytes += log.at(at).data.size();
+    // An entry goes to the queues, and before that to the journal, or again to a checkpoint.
+    return 2 * bytes;
+}
+
 ShardStatus ShardReplica::status() const {
     return {
         id_,

@@ -45,6 +45,8 @@ public:
     bool has_diverged() const { return is_superseded_ || group_.has_diverged(); }
     std::uint64_t needed_definitions() const;
     void on_copied(cluster::LogIndex index);
+    /// See Core::replica_disk_bytes().
+    std::uint64_t disk_bytes() const;
     ShardStatus status() const;
     void check_invariants() const;
 

@@ -113,6 +113,13 @@ std::uint64_t Shards::log_bytes() const {
     return bytes;
 }
 
+std::uint64_t Shards::disk_bytes() const {
+    std::uint64_t bytes = 0;
+    for (const auto& [id, shard] : shards_)
+        if (!shard.replica.is_out()) bytes += shard.replica.disk_bytes();
+    return bytes;
+}
+
 void Shards::check_invariants() const {
     for (const auto& [id, shard] : shards_) {
         shard.replica.check_invariants();
@@ -164,7 +171,7 @@ void Shards::submit() {
         leads_any = leads_any || shard.leadership.term();
     }
     if (!leads_any) return;
-    core_.commits.take_replicated(core_.topology, *this);
+    core_.disk.charge_replicated(core_.commits.take_replicated(core_.topology, *this));
     for (auto& [id, shard] : shards_) shard.leadership.end_commit();
 }
 

@@ -71,6 +71,8 @@ public:
     std::vector<ShardStatus> status() const;
     /// Returns the memory of all shards' logs.
     std::uint64_t log_bytes() const;
+    /// See Core::replica_disk_bytes().
+    std::uint64_t disk_bytes() const;
     /// See Core::check_invariants().
     void check_invariants() const;
 

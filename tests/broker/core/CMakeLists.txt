@@ -63,6 +63,7 @@ leveret_test(core_cluster_test
         remote/overlapping_moves_test.cc
         remote/remote_links_test.cc
         remote/remote_loss_test.cc
+        remote/space_simulation_test.cc
         remote/remote_queue_test.cc
         failover/attempts_failover_test.cc
         failover/exited_publish_test.cc

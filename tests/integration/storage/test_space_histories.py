@@ -1,4 +1,4 @@
-"""Random histories on a small volume.
+"""Random histories on small volumes, for one node and for three.
 
 After any history, the journal has never waited for space, the memory is within its limit, a start
 succeeds, consumers can take every confirmed message, and a purge ends the alarm. LEVERET_SEED names
@@ -16,7 +16,7 @@ from pathlib import Path
 import pika
 
 import small_volume
-from cluster_nodes import await_true, hang_up
+from cluster_nodes import Cluster, await_true, hang_up
 from file_faults import ctl
 from leveret_broker import Broker, main, needs_own_broker
 
@@ -193,6 +193,23 @@ class Histories(unittest.TestCase):
 
         History(seed, [volume], lambda: [broker], restart).play()
 
+    def play_in_cluster(self, stack, directory, seed):
+        cluster = Cluster(directory, 3, 3, replicate="durable")
+        volumes = [self.mount(stack, node.data) for node in cluster.nodes]
+        stack.callback(cluster.close)
+        cluster.discovery += SETTINGS
+        cluster.start()
+        cluster.await_members(3)
+        cluster.await_ready()
+
+        def restart(index, kills):
+            node = cluster.nodes[index]
+            node.broker.kill() if kills else self.assertEqual(0, node.stop())
+            cluster.start([node])
+            node.await_ready()
+
+        History(seed, volumes, lambda: [node.broker for node in cluster.nodes], restart).play()
+
     def play(self, play_seed, seeds):
         for seed in seeds:
             with self.subTest(seed=seed), contextlib.ExitStack() as stack:
@@ -200,6 +217,9 @@ class Histories(unittest.TestCase):
 
     def test_one_node(self):
         self.play(self.play_alone, SEEDS)
+
+    def test_three_nodes(self):
+        self.play(self.play_in_cluster, SEEDS[:max(1, len(SEEDS) // 2)])
 
 
 if __name__ == "__main__":

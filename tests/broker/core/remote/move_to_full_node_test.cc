@@ -34,7 +34,8 @@ TEST_P(MoveToFullNode, OnlyTheVolumeOfItsTargetLimitsAMove) {
     EXPECT_EQ(move(cluster, "first", "second"), 0u);
     EXPECT_EQ(move(cluster, "second", "away"), 100u);
     cluster.node(0).leave_unreserved(0);
-    leave(cluster, 1, 300'000);
+    // Each of the two nodes may spend half of it.
+    leave(cluster, 1, 600'000);
     const std::uint64_t left = move(cluster, "second", "away");
     EXPECT_GE(left, 70u);
     EXPECT_LT(left, 80u);
