@@ -37,8 +37,8 @@ leveret_library(leveret_core CORE_HEADERS
         context/peers.cc
         context/command_order.cc
         context/sessions.cc
-        core.cc
         core_recovery.cc
+        core_state.cc
         delivery/consumers.cc
         delivery/damage.cc
         delivery/dead_letter_marks.cc

@@ -1,7 +1,7 @@
 // CoreState: implements Core. It owns the components (see README.md) and passes each event to
 // those that it concerns. No component knows it.
 //
-//   core.cc           turns, timers and entry points
+//   core_state.cc     turns, timers and entry points
 //   core_dispatch.cc  which component handles a command or a peer's item
 //   core_listing.cc   statistics and listings
 //   core_observation.cc  what the test kit needs

@@ -411,9 +411,9 @@ struct AnnounceSettle {
 };
 
 using LaneCommandVariant = std::variant<
-    Publish, WriteTable, PublishWill, Settle, DeliveriesTaken, Perform, Consume, Cancel, Recover, OpenChannel, CloseChannel,
-    Login, OpenVhost, CloseSession, Lease, TakeHeld, Attach, Pick, PublishOnce, AnnounceSettle,
-    PublishDiscarded, ErrorAnswered>;
+    Publish, WriteTable, PublishWill, Settle, DeliveriesTaken, Perform, Consume, Cancel, Recover,
+    OpenChannel, CloseChannel, Login, OpenVhost, CloseSession, Lease, TakeHeld, Attach, Pick,
+    PublishOnce, AnnounceSettle, PublishDiscarded, ErrorAnswered>;
 
 /// What moves and destroys it is compiled once, not in each file that does so.
 class LaneCommand : public LaneCommandVariant {

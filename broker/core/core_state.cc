@@ -1,7 +1,6 @@
-#include "broker/core/core.h"
+#include "broker/core/core_state.h"
 
 #include "broker/core/api/link_queues.h"
-#include "broker/core/core_state.h"
 #include "broker/core/definitions/cluster_state.h"
 #include "broker/core/delivery/deduplication.h"
 #include "broker/core/queue/page_codec.h"
