@@ -236,7 +236,12 @@ bool Transactions::may_begin(ChannelState& channel) {
         const Done allowed = publishing_.check_rights(channel, transacted.publish);
         if (allowed.has_error()) return reject(channel, allowed.error()), false;
     }
-    return true;
+    // Other writers may have taken the space since the publishes were buffered.
+    if (transaction.publishes.empty() ||
+        core_.disk.fits(transaction.memory.bytes(), DiskUse::result))
+        return true;
+    const char* const text = "this transaction is rolled back: a node is low on disk";
+    return reject(channel, {amqp::ReplyCode::resource_error, text}), false;
 }
 
 void Transactions::commit(ChannelState& channel) {

@@ -111,6 +111,17 @@ TEST_P(FullVolume, ATransactionThatOutgrowsTheSpaceIsRolledBack) {
     EXPECT_TRUE(worker.expect<amqp::ConnectionClose>().reply_text.contains("low on disk"));
 }
 
+TEST_P(FullVolume, ATransactionWhoseSpaceIsGoneAtItsCommitIsRolledBack) {
+    fill(0);
+    worker.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+    worker.publish(1, "", "jobs", Bytes(30'000, 'x'));
+    broker.run();
+    leave(20'000);
+    const auto close = worker.call<amqp::ConnectionClose>(1, amqp::TxCommit{});
+    EXPECT_TRUE(close.reply_text.contains("low on disk"));
+    EXPECT_EQ(ready("jobs"), 0u);
+}
+
 TEST_P(FullVolume, ARequeuedMessageKeepsItsPlace) {
     fill(2);
     leave(0);
