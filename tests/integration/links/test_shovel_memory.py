@@ -156,6 +156,20 @@ class Memory(unittest.TestCase):
         roomy.ctl("set_disk_free_limit", "1000000GB")
         eventually(lambda: spilled_bytes(roomy) == 0)
 
+    def test_spilled_bodies_stay_within_the_stated_size_of_the_volume(self):
+        far = Leveret(self, "far")
+        near = Leveret(
+            self, "near", WATERMARK, "store.volume_size=64MiB", "disk_free_limit.absolute=1MB")
+        channel = far.channel()
+        channel.queue_declare("q", arguments={"x-max-length": 0, "x-overflow": "reject-publish"})
+        for name in map(str, range(12)):
+            channel.queue_declare(name)
+            channel.basic_publish("", name, bytes(6 * MB))
+            shovel(near, name, far.uri, name, far.uri)
+        eventually(lambda: near.do("GET", "/shovels"),
+                   lambda rows: any("nearly full" in row.get("reason", "") for row in rows))
+        self.assertLess(spilled_bytes(near), 48 << 20)
+
     def test_spilled_bodies_do_not_block_their_own_links(self):
         self.check_that_spilling_raises_no_alarm("1g", links=10, per_link=1, size=6 * MB)
 

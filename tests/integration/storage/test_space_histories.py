@@ -94,6 +94,15 @@ class History:
                 confirmed += 1
         return confirmed
 
+    def fill(self, count):
+        """Publishes up to an alarm, because a cluster also blocks a publisher briefly before it."""
+        def is_done():
+            nonlocal count
+            count -= self.publish(FANOUT, count)
+            return count == 0 or any("disk alarm set" in one.log_text() for one in self.brokers())
+
+        await_true(is_done, self.explain)
+
     def take(self, queue, count, answer):
         with self.channel() as channel:
             for _ in range(count):
@@ -155,7 +164,7 @@ class History:
     def play(self):
         self.declare()
         # Shared bodies are the hard case, because a copy of one frees no space.
-        self.publish(FANOUT, self.rng.choice((100, 300)))
+        self.fill(self.rng.choice((100, 300)))
         steps = [self.publish, self.publish, self.consume, self.reject, self.requeue, self.move,
                  self.restart, self.add_foreign_file]
         self.rng.shuffle(steps)
