@@ -1,7 +1,7 @@
 """Arguments of queue.declare and exchange.declare: which are refused with which words, and which must be equal."""
 
 from cases import case
-from wire import Field
+from amqp_wire import Field
 
 
 def _declare_each(t, *argument_sets, **flags):

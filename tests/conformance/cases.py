@@ -17,9 +17,10 @@ import sys
 import time
 from pathlib import Path
 
-import client
-import rows as known_rows
-from transcript import Transcript
+sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration/helpers"))
+import client  # noqa: E402
+import rows as known_rows  # noqa: E402
+from transcript import Transcript  # noqa: E402
 
 HERE = Path(__file__).resolve().parent
 CASES = {}

@@ -1,23 +1,11 @@
 """One channel of a client: methods by their short names, and waiting for what the broker does."""
 
-import collections
 import time
 
 import transcript
-import wire
+import amqp_wire as wire
 
 ENDS = ("channel.close", "connection.close", "socket closed")
-_BODY_MAX = 131064
-
-Event = collections.namedtuple("Event", "name values properties body")
-
-
-def publish_frames(channel, values, properties, body):
-    data = wire.frame(wire.METHOD, channel, wire.encode_method("basic.publish", values))
-    data += wire.frame(wire.HEADER, channel, wire.content_header(len(body), properties))
-    for at in range(0, len(body), _BODY_MAX):
-        data += wire.frame(wire.BODY, channel, body[at:at + _BODY_MAX])
-    return data
 
 
 class CaseOver(Exception):
@@ -62,7 +50,7 @@ class Channel:
 
     def _round_trip(self):
         inbox = self.connection.inbox[self.number]
-        self.connection.send_quietly(self.number, "channel.flow", {"active": True})
+        self.connection.send_method(self.number, "channel.flow", {"active": True})
         while True:
             found = next((e for e in inbox if e.name in ("channel.flow-ok", "channel.close")), None)
             if found is not None:
@@ -107,7 +95,7 @@ class Channel:
         self.log.add(f"{self.connection.name}.{self.number} > "
                      + transcript.method("basic.publish", values, False)
                      + transcript.content(properties, body))
-        self.connection.send_bytes(publish_frames(self.number, values, properties, body))
+        self.connection.send_bytes(wire.publish_frames(self.number, values, properties, body))
         if self.awaits_confirms:
             self._await_confirm()
 
@@ -195,7 +183,7 @@ class Channel:
         """Publishes empty mandatory messages, which do not count as use, until one comes back."""
         inbox = self.connection.inbox[self.number]
         deadline = time.monotonic() + self.connection.watchdog_s
-        data = publish_frames(self.number, {"routing_key": queue, "mandatory": True}, {}, b"")
+        data = wire.publish_frames(self.number, {"routing_key": queue, "mandatory": True}, {}, b"")
         while not any(event.name == "basic.return" for event in inbox):
             if time.monotonic() > deadline:
                 self.log.add(f"{self.connection.name} = {queue!r} is still there; gave up")
@@ -212,7 +200,7 @@ class Channel:
     def ask(self, queue):
         """(ready, consumers), or None where the channel closes. Deliveries wait in the inbox."""
         inbox = self.connection.inbox[self.number]
-        self.connection.send_quietly(self.number, "queue.declare", {"queue": queue, "passive": True})
+        self.connection.send_method(self.number, "queue.declare", {"queue": queue, "passive": True})
         while True:
             for event in inbox:
                 if event.name == "queue.declare-ok":

@@ -5,12 +5,11 @@ so the transcript of a case does not depend on how connections and channels inte
 """
 
 import collections
-import socket
-import struct
 
 import transcript
-import wire
-from channel import ENDS, CaseOver, Channel, Event, publish_frames  # noqa: F401
+import amqp_wire as wire
+from amqp_socket import AmqpSocket, Command
+from channel import ENDS, CaseOver, Channel
 
 # Ends what hangs; nothing is measured against it.
 WATCHDOG_S = 60
@@ -23,15 +22,18 @@ _REPLIES = {"basic.get": ("basic.get-ok", "basic.get-empty")}
 _SCRATCH = 2000  # a channel for what no transcript shows
 
 
-class Connection:
+class _Unexpected(Exception):
+    """The handshake has taken another course, which is in the transcript."""
+
+
+class Connection(AmqpSocket):
     """One socket. `name` is its letter in the transcript. Made by Case.connect() and Case.socket()."""
 
     def __init__(self, log, name, address, watchdog_s=WATCHDOG_S):
+        super().__init__(address, watchdog_s)
         self.log = log
         self.name = name
         self.watchdog_s = watchdog_s
-        self.socket = socket.create_connection(address, timeout=watchdog_s)
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.inbox = collections.defaultdict(collections.deque)
         self.heartbeats = 0
         self.body_frames = []  # payload sizes, in the order of arrival
@@ -39,8 +41,6 @@ class Connection:
         self.at_end = False  # the peer's end of the stream has been read
         self.end_is_told = False
         self.channels = {}
-        self._buffer = bytearray()
-        self._contents = {}
 
     # What is sent.
 
@@ -48,81 +48,55 @@ class Connection:
         """Octets as they are, with the line `said` in the transcript."""
         if said is not None:
             self.log.add(f"{self.name} > {said}")
+        self.write(data)
+
+    def write(self, data):
         try:
-            self.socket.sendall(data)
+            super().write(data)
         except OSError:
             pass  # the end is told where the script reads
 
     def send_frame(self, kind, channel, payload, said=None, end=b"\xce"):
         self.send_bytes(wire.frame(kind, channel, payload, end), said)
 
-    def send_quietly(self, channel, name, values):
-        self.send_bytes(wire.frame(wire.METHOD, channel, wire.encode_method(name, values)))
-
     def send(self, name, channel=0, **values):
         self.log.add(f"{self.name}.{channel} > {transcript.method(name, values, False)}")
-        self.send_quietly(channel, name, values)
+        self.send_method(channel, name, values)
 
     # What is received.
 
     def read_bytes(self, size):
         """Octets before any frame, as after a wrong protocol header."""
-        while len(self._buffer) < size and self._fill():
+        while len(self._buffer) - self._at < size and self._fill():
             pass
-        data = bytes(self._buffer[:size])
-        del self._buffer[:size]
+        data = bytes(self._buffer[self._at:self._at + size])
+        self._at += len(data)
         return data
 
     def _fill(self):
         if self.at_end:
             return False
         try:
-            data = self.socket.recv(262144)
+            self.fill()
         except TimeoutError:
             self.log.add(f"{self.name} < (nothing came; gave up)")
             raise CaseOver from None
         except OSError:
-            data = b""
-        self._buffer += data
-        self.at_end = not data
-        return bool(data)
+            self.at_end = True
+        return not self.at_end
 
     def pump(self):
         """Reads once and sorts the complete frames into the inboxes. False at the end of the stream."""
         if not self._fill():
             return False
-        at = 0
-        while len(self._buffer) - at >= 8:
-            kind, channel, size = struct.unpack_from(">BHI", self._buffer, at)
-            if len(self._buffer) - at < 8 + size:
-                break
-            payload = bytes(self._buffer[at + 7:at + 7 + size])
-            assert self._buffer[at + 7 + size] == 0xCE, "no end octet"
-            at += 8 + size
-            self._sort(kind, channel, payload)
-        del self._buffer[:at]
+        while frame := self.buffered_frame():
+            if frame.type == wire.BODY:
+                self.body_frames.append(len(frame.payload))
+            if frame.type == wire.HEARTBEAT:
+                self.heartbeats += 1
+            elif command := self.assemble(frame):
+                self.inbox[frame.channel].append(command)
         return True
-
-    def _sort(self, kind, channel, payload):
-        if kind == wire.HEARTBEAT:
-            self.heartbeats += 1
-        elif kind == wire.METHOD:
-            name, values = wire.decode_method(payload)
-            if name in wire.WITH_CONTENT:
-                self._contents[channel] = [name, values, None, None, bytearray()]
-            else:
-                self.inbox[channel].append(Event(name, values, None, None))
-        else:
-            content = self._contents[channel]
-            if kind == wire.HEADER:
-                content[2], = struct.unpack_from(">Q", payload, 4)
-                content[3] = wire.decode_properties(payload[12:])
-            else:
-                self.body_frames.append(len(payload))
-                content[4] += payload
-            if len(content[4]) == content[2]:
-                name, values, _, properties, body = self._contents.pop(channel)
-                self.inbox[channel].append(Event(name, values, properties, bytes(body)))
 
     def receive(self, channel=0):
         """The next event of a channel, written down. The connection's close comes to all channels."""
@@ -139,7 +113,7 @@ class Connection:
         if event.name == "channel.close":
             state = self.channels.get(channel)
             if state is None or state.answers_close:
-                self.send_quietly(channel, "channel.close-ok", {})
+                self.send_method(channel, "channel.close-ok", {})
             if state is not None:
                 state.is_open = False
         return event
@@ -153,7 +127,7 @@ class Connection:
     def _accept_close(self):
         event = self.inbox[0].popleft()
         self._write_down(0, event)
-        self.send_quietly(0, "connection.close-ok", {})
+        self.send_method(0, "connection.close-ok", {})
         self.is_open = False
         while self.pump():
             pass
@@ -165,7 +139,7 @@ class Connection:
             self.log.add(f"{self.name} < (socket closed)")
         self.end_is_told = True
         self.is_open = False
-        return Event("socket closed", {}, None, None)
+        return Command("socket closed", {}, None, None)
 
     def next_quietly(self, channel=0):
         """The next event of a channel, without a line."""
@@ -190,25 +164,16 @@ class Connection:
 
     # The usual way in and out.
 
-    def log_in(self, user="guest", password="guest", vhost="/", channel_max=None, frame_max=None,
-               heartbeat=0, capabilities=None):
+    def log_in(self, user="guest", password="guest", vhost="/", capabilities=None, **tuning):
         """Header to open-ok, unwritten where nothing goes wrong."""
         capabilities = CAPABILITIES if capabilities is None else capabilities
-        self.send_bytes(b"AMQP\x00\x00\x09\x01")
-        if not self._expect_quietly("connection.start"):
-            return self
-        self.send_quietly(0, "connection.start-ok", {
-            "client_properties": {"product": "conformance", "capabilities": capabilities},
-            "mechanism": "PLAIN", "response": f"\0{user}\0{password}", "locale": "en_US"})
-        tune = self._expect_quietly("connection.tune")
-        if not tune:
-            return self
-        self.send_quietly(0, "connection.tune-ok", {
-            "channel_max": tune["channel_max"] if channel_max is None else channel_max,
-            "frame_max": tune["frame_max"] if frame_max is None else frame_max,
-            "heartbeat": heartbeat})
-        self.send_quietly(0, "connection.open", {"virtual_host": vhost})
-        self.is_open = self._expect_quietly("connection.open-ok") is not None
+        try:
+            self.handshake(self._expect_quietly, {
+                "client_properties": {"product": "conformance", "capabilities": capabilities},
+                "mechanism": "PLAIN", "response": f"\0{user}\0{password}"}, vhost, **tuning)
+            self.is_open = True
+        except _Unexpected:
+            pass
         return self
 
     def _expect_quietly(self, name):
@@ -217,7 +182,7 @@ class Connection:
         if self.inbox[0] and self.inbox[0][0].name == name:
             return self.inbox[0].popleft().values
         self.receive(0)
-        return None
+        raise _Unexpected
 
     def channel(self, number=None, answers_close=True, awaits_confirms=False):
         """Opens one. With `awaits_confirms` it is in confirm mode, and publish() returns when the broker has it."""
@@ -228,7 +193,7 @@ class Connection:
         self.channels[number] = channel
         self.log.add(f"{self.name}.{number} opens"
                      + (", awaits every confirm" if awaits_confirms else ""))
-        self.send_quietly(number, "channel.open", {})
+        self.send_method(number, "channel.open", {})
         while not self.inbox[number] and not self.inbox[0] and self.pump():
             pass
         if self.inbox[number] and self.inbox[number][0].name == "channel.open-ok":
@@ -238,7 +203,7 @@ class Connection:
             self.receive(number)
         if awaits_confirms:
             channel.awaits_confirms = True
-            self.send_quietly(number, "confirm.select", {})
+            self.send_method(number, "confirm.select", {})
             while not self.inbox[number] and not self.inbox[0] and self.pump():
                 pass
             if not self.inbox[number]:
@@ -249,8 +214,8 @@ class Connection:
 
     def through(self, queue):
         """Makes the queue, which has a consumer, refuse its deletion: it has done all that it was told before."""
-        self.send_quietly(_SCRATCH, "channel.open", {})
-        self.send_quietly(_SCRATCH, "queue.delete", {"queue": queue, "if_unused": True})
+        self.send_method(_SCRATCH, "channel.open", {})
+        self.send_method(_SCRATCH, "queue.delete", {"queue": queue, "if_unused": True})
         names = []
         while "channel.close" not in names:
             while not self.inbox[_SCRATCH]:
@@ -258,7 +223,7 @@ class Connection:
                     return
             names.append(self.inbox[_SCRATCH].popleft().name)
             assert names[-1] != "queue.delete-ok", f"{queue} has no consumer"
-        self.send_quietly(_SCRATCH, "channel.close-ok", {})
+        self.send_method(_SCRATCH, "channel.close-ok", {})
 
     def close(self):
         """connection.close by the client, written down."""
@@ -281,7 +246,7 @@ class Connection:
                 while self.inbox[channel.number]:
                     self.receive(channel.number)
         if self.is_open:
-            self.send_quietly(0, "connection.close", {"reply_code": 200})
+            self.send_method(0, "connection.close", {"reply_code": 200})
             while all(event.name != "connection.close-ok" for event in self.inbox[0]):
                 if not self.pump():
                     break

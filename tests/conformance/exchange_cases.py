@@ -1,7 +1,7 @@
 """Exchanges and routing."""
 
 from cases import case
-from wire import Field
+from amqp_wire import Field
 
 
 def _route(t, kind, bindings, keys):
@@ -21,7 +21,7 @@ def _show(t, channel, queues):
     for number in range(queues):
         bodies = []
         while True:
-            channel.connection.send_quietly(channel.number, "basic.get",
+            channel.connection.send_method(channel.number, "basic.get",
                                             {"queue": t.q(f"q{number}"), "no_ack": True})
             inbox = channel.connection.inbox[channel.number]
             while not inbox and channel.connection.pump():
@@ -400,7 +400,7 @@ def _counts(t, channel):
     """Ready messages of q0 to q2, not written down."""
     counts = []
     for number in range(3):
-        channel.connection.send_quietly(channel.number, "queue.purge", {"queue": t.q(f"q{number}")})
+        channel.connection.send_method(channel.number, "queue.purge", {"queue": t.q(f"q{number}")})
         inbox = channel.connection.inbox[channel.number]
         while not inbox and channel.connection.pump():
             pass

@@ -2,7 +2,7 @@
 
 import struct
 
-import wire
+import amqp_wire as wire
 from cases import case
 
 

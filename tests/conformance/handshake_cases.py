@@ -1,6 +1,6 @@
 """From the first octet to connection.open-ok."""
 
-import wire
+import amqp_wire as wire
 from cases import case
 from client import CAPABILITIES
 
@@ -22,7 +22,7 @@ def _start_ok(connection, mechanism="PLAIN", response=b"\0guest\0guest", capabil
     said = mechanism if response == b"\0guest\0guest" else f"{mechanism} with {response!r}"
     connection.log.add(f"{connection.name}.0 > connection.start-ok {said}"
                        + (f", capabilities {sorted(capabilities)}" if capabilities else ""))
-    connection.send_quietly(0, "connection.start-ok", {
+    connection.send_method(0, "connection.start-ok", {
         "client_properties": {"capabilities": capabilities or {}}, "mechanism": mechanism,
         "response": response, "locale": locale})
 

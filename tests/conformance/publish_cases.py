@@ -1,9 +1,8 @@
 """basic.publish, returns, confirms, properties, bodies, direct reply-to."""
 
-import client
-import wire
+import amqp_wire as wire
 from cases import case
-from wire import Field
+from amqp_wire import Field
 
 
 @case("1.3/publish-errors", "1.0/soft-error")
@@ -408,7 +407,7 @@ def publishes_pipelined_with_a_declare(t):
     channel = connection.channel()
     data = wire.frame(wire.METHOD, 1, wire.encode_method("queue.declare",
                                                         {"queue": t.q("q"), "nowait": True}))
-    data += client.publish_frames(1, {"routing_key": t.q("q"), "mandatory": True}, {}, b"1")
+    data += wire.publish_frames(1, {"routing_key": t.q("q"), "mandatory": True}, {}, b"1")
     data += wire.frame(wire.METHOD, 1, wire.encode_method("basic.get",
                                                          {"queue": t.q("q"), "no_ack": True}))
     connection.send_bytes(data, "declare nowait, publish mandatory, get: in one write")

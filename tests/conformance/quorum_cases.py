@@ -255,7 +255,7 @@ def quorum_reject_publish(t):
 
 
 def _quiet_publish(channel, queue):
-    from client import publish_frames
+    from amqp_wire import publish_frames
     return publish_frames(channel.number, {"routing_key": queue}, {}, b"x")
 
 

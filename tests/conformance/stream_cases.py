@@ -5,7 +5,7 @@ These cases publish one more message instead, and show that it is the next deliv
 """
 
 from cases import case
-from wire import Field
+from amqp_wire import Field
 
 # Streams have changed much since 3.10, which has no filters.
 COMPATIBILITIES = ("4.2",)

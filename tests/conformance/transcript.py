@@ -9,7 +9,7 @@ import re
 import time
 import zlib
 
-import wire
+import amqp_wire as wire
 
 _CHOSEN = re.compile(r"amq\.gen-[A-Za-z0-9_-]{22}(?![A-Za-z0-9_-])"
                      r"|amq\.ctag-[A-Za-z0-9_-]{22}(?![A-Za-z0-9_-])"
@@ -82,9 +82,7 @@ def argument(kind, name, value):
 
 def method(name, values, complete):
     """One method; with `complete` every field of it, else what is not zero or empty."""
-    spec = wire.METHODS.get(name)
-    if spec is None:
-        return f"{name} {values}"
+    spec = wire.METHODS[name]
     words = [name]
     for kind, key in spec.fields:
         value = values.get(key)

@@ -8,7 +8,7 @@ from unittest import mock
 
 import explore  # It comes first, because it makes the integration tests' helpers available.
 import alarms
-import amqp_codec
+import amqp_wire
 import bystander
 import ctl_operations
 import finding
@@ -76,11 +76,11 @@ class Sample(ExploreCase):
 
 class Checks(ExploreCase):
     def test_malformed_frames_do_not_decode(self):
-        good = amqp_codec.encode_header({"headers": {"k": [1]}, "type": "t"}, 5)
-        self.assertEqual(5, amqp_codec.decode_header(good)[1])
+        good = amqp_wire.content_header(5, {"headers": {"k": [1]}, "type": "t"})
+        self.assertEqual(5, amqp_wire.decode_header(good)[0])
         for bad in (good[:-1], good + b"\0", good.replace(b"A", b"?")):
-            with self.assertRaises(amqp_codec.Malformed):
-                amqp_codec.decode_header(bad)
+            with self.assertRaises(amqp_wire.Malformed):
+                amqp_wire.decode_header(bad)
 
     def test_losses_and_a_lasting_alarm_are_findings(self):
         run = self.new_run()

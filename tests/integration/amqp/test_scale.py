@@ -2,7 +2,6 @@
 
 import itertools
 import queue
-import socket
 import subprocess
 import threading
 import time
@@ -380,9 +379,7 @@ class Conversation(raw_amqp.RawConnection):
 
     def __init__(self, host_port):
         host, port = host_port.rsplit(":", 1)
-        self.socket = socket.create_connection((host, int(port)))
-        self._buffer = bytearray()
-        self._at = 0
+        raw_amqp.AmqpSocket.__init__(self, (host, int(port)))
 
     def skip_to(self, class_id, method_id):
         self._read_until(class_id, method_id)

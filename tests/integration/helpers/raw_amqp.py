@@ -1,27 +1,16 @@
 """AMQP 0-9-1 in bytes, for the tests that must say exactly what goes over the wire."""
 
 import collections
-import socket
 import struct
 
-FRAME_METHOD, FRAME_HEADER, FRAME_BODY, FRAME_HEARTBEAT = 1, 2, 3, 8
+import amqp_wire
+from amqp_socket import AmqpSocket, Closed  # noqa: F401
+from amqp_wire import Frame, frame, long_string, short_string  # noqa: F401
 
-Frame = collections.namedtuple("Frame", "type channel payload")
+FRAME_METHOD, FRAME_HEADER, FRAME_BODY, FRAME_HEARTBEAT = (
+    amqp_wire.METHOD, amqp_wire.HEADER, amqp_wire.BODY, amqp_wire.HEARTBEAT)
+
 Delivery = collections.namedtuple("Delivery", "tag redelivered routing_key body")
-
-
-def frame(kind, channel, payload):
-    return struct.pack(">BHI", kind, channel, len(payload)) + payload + b"\xce"
-
-
-def short_string(text):
-    data = text.encode()
-    return bytes([len(data)]) + data
-
-
-def long_string(data):
-    data = data.encode() if isinstance(data, str) else data
-    return struct.pack(">I", len(data)) + data
 
 
 def table(entries):
@@ -36,59 +25,29 @@ def method(channel, class_id, method_id, arguments=b""):
     return frame(FRAME_METHOD, channel, struct.pack(">HH", class_id, method_id) + arguments)
 
 
-class Closed(ConnectionError):
-    pass
-
-
-class RawConnection:
+class RawConnection(AmqpSocket):
     """A blocking connection, handshake with AMQPLAIN included, one channel; encrypted where an SSL context is given. `properties`
     are the client's, as encoded entries."""
 
     def __init__(self, host_port, user="guest", password="guest", vhost="/", channel=True,
                  context=None, properties=()):
         host, port = host_port.rsplit(":", 1)
-        self.socket = socket.create_connection((host, int(port)))
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        if context:
-            self.socket = context.wrap_socket(self.socket, server_hostname=host)
-        self._buffer = bytearray()
-        self._at = 0
-        self.send(b"AMQP\x00\x00\x09\x01")
-        self.expect(10, 10)
+        super().__init__((host, int(port)), context=context)
         response = (entry("LOGIN", b"S", long_string(user)) +
                     entry("PASSWORD", b"S", long_string(password)))
-        self.send(method(0, 10, 11, table(properties) + short_string("AMQPLAIN") + long_string(response) +
-                         short_string("en_US")))
-        channel_max, frame_max, _ = struct.unpack(">HIH", self.expect(10, 30))
-        self.frame_max = frame_max
-        self.send(method(0, 10, 31, struct.pack(">HIH", channel_max, frame_max, 0)))
-        self.send(method(0, 10, 40, short_string(vhost) + b"\x00\x00"))
-        self.expect(10, 41)
+        self.handshake(self._expect_values, {
+            "client_properties": b"".join(properties), "mechanism": "AMQPLAIN",
+            "response": response}, vhost)
         if channel:
             self.send(method(1, 20, 10, b"\x00"))
             self.expect(20, 11)
 
     def send(self, data):
-        self.socket.sendall(data)
+        self.write(data)
 
-    def read_frame(self):
-        buffer = self._buffer
-        while True:
-            if len(buffer) - self._at >= 8:
-                kind, channel, size = struct.unpack_from(">BHI", buffer, self._at)
-                end = self._at + 8 + size
-                if len(buffer) >= end:
-                    payload = bytes(buffer[self._at + 7:end - 1])
-                    assert buffer[end - 1] == 0xCE, "no end octet"
-                    self._at = end
-                    return Frame(kind, channel, payload)
-            if self._at:
-                del buffer[:self._at]
-                self._at = 0
-            data = self.socket.recv(262144)
-            if not data:
-                raise Closed("the broker closed the connection")
-            buffer += data
+    def _expect_values(self, name):
+        ids = amqp_wire.METHODS[name].class_id, amqp_wire.METHODS[name].method_id
+        return amqp_wire.decode_method(struct.pack(">HH", *ids) + self.expect(*ids))[1]
 
     def expect(self, class_id, method_id):
         """The arguments of the next method, which must be this one."""

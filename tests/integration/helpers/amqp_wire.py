@@ -1,7 +1,7 @@
 """AMQP 0-9-1 between octets and Python values, written apart from the broker's own codec.
 
 A field of a table keeps its tag: `Field("l", 5)`. Plain Python values get the tag that clients mostly use: bool t,
-int I, float d, str S, bytes x, None V, list A, dict F.
+int I (l if it needs more bits), float d, str S, bytes x, None V, list A, dict F.
 """
 
 import collections
@@ -11,6 +11,11 @@ METHOD, HEADER, BODY, HEARTBEAT = 1, 2, 3, 8
 
 Field = collections.namedtuple("Field", "tag value")
 Frame = collections.namedtuple("Frame", "type channel payload")
+
+
+class Malformed(ValueError):
+    pass
+
 
 # o octet, h short, l long, q longlong, s short string, S long string, b bit, T table; -x: reserved, sent as zero.
 _TABLE = """
@@ -127,6 +132,8 @@ _FIXED = {"b": ">b", "B": ">B", "s": ">h", "u": ">H", "I": ">i", "i": ">I", "l":
 def typed(value):
     if isinstance(value, Field):
         return value
+    if isinstance(value, int) and not -2 ** 31 <= value < 2 ** 31:
+        return Field("l", value)
     for kind, tag in ((bool, "t"), (int, "I"), (float, "d"), (str, "S"), (bytes, "x"),
                       (type(None), "V"), (list, "A"), (dict, "F")):
         if isinstance(value, kind):
@@ -142,7 +149,7 @@ def encode_field(value):
         data = bytes([value])
     elif tag == "D":
         data = struct.pack(">Bi", *value)
-    elif tag in "Sx":
+    elif tag in ("S", "x"):
         data = long_string(value)
     elif tag == "A":
         data = long_string(b"".join(map(encode_field, value)))
@@ -171,8 +178,13 @@ class Reader:
     def take(self, size):
         self.at += size
         if self.at > len(self.data):
-            raise ValueError("cut short")
+            raise Malformed(f"{self.at - len(self.data)} bytes are missing")
         return self.data[self.at - size:self.at]
+
+    def finish(self, result):
+        if self.at < len(self.data):
+            raise Malformed(f"{len(self.data) - self.at} bytes are left over")
+        return result
 
     def number(self, form):
         return struct.unpack(form, self.take(struct.calcsize(form)))[0]
@@ -211,7 +223,7 @@ class Reader:
             return Field(tag, self.table())
         if tag == "V":
             return Field(tag, None)
-        raise ValueError(f"unknown tag {tag!r}")
+        raise Malformed(f"unknown tag {tag!r}")
 
 
 _NUMBERS = {"o": ">B", "h": ">H", "l": ">I", "q": ">Q"}
@@ -239,13 +251,17 @@ def encode_method(name, arguments):
     return data + (bytes([bits]) if bit else b"")
 
 
+def method_frame(channel, name, arguments):
+    return frame(METHOD, channel, encode_method(name, arguments))
+
+
 def decode_method(payload):
     """(name, {field: value}); reserved fields are left out."""
     reader = Reader(payload)
     class_id, method_id = reader.number(">H"), reader.number(">H")
     spec = _BY_ID.get((class_id, method_id))
     if spec is None:
-        return f"method.{class_id}.{method_id}", {"octets": payload[4:]}
+        raise Malformed(f"the method {class_id}.{method_id} is unknown")
     values, bits, bit = {}, 0, 0
     for kind, field in spec.fields:
         bare = kind.lstrip("-")
@@ -259,7 +275,7 @@ def decode_method(payload):
                      {"s": reader.short_string, "S": reader.long_string, "T": reader.table}[bare]())
         if not kind.startswith("-"):
             values[field] = value
-    return spec.name, values
+    return reader.finish((spec.name, values))
 
 
 def encode_properties(properties):
@@ -275,17 +291,31 @@ def encode_properties(properties):
     return struct.pack(">H", flags) + data
 
 
-def decode_properties(payload):
+def decode_header(payload):
+    """Returns the size of the body, and the properties."""
     reader = Reader(payload)
-    flags = reader.number(">H")
+    if reader.take(4) != b"\0\x3c\0\0":
+        raise Malformed("the content header is not of the class basic")
+    body_size, flags = reader.number(">Q"), reader.number(">H")
     values = {}
     for index, (name, kind) in enumerate(PROPERTIES):
         if flags & 1 << (15 - index):
             values[name] = (reader.number(_NUMBERS[kind]) if kind in _NUMBERS else
                             reader.short_string() if kind == "s" else reader.table())
-    return values
+    return reader.finish((body_size, values))
 
 
 def content_header(body_size, properties, class_id=60, weight=0):
     encoded = properties if isinstance(properties, bytes) else encode_properties(properties)
     return struct.pack(">HHQ", class_id, weight, body_size) + encoded
+
+
+def content_frames(channel, properties, body, frame_max=131072):
+    step = frame_max - 8
+    return frame(HEADER, channel, content_header(len(body), properties)) + b"".join(
+        frame(BODY, channel, body[at:at + step]) for at in range(0, len(body), step))
+
+
+def publish_frames(channel, arguments, properties, body):
+    return (method_frame(channel, "basic.publish", arguments) +
+            content_frames(channel, properties, body))
