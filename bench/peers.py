@@ -11,16 +11,11 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "tests/integration/helpers"))
 import certificates  # noqa: E402
+from free_ports import free_port  # noqa: E402
 
 START_TIMEOUT_S = 60
 IDLE_AFTER_S = 2
 RABBITMQ = "/usr/lib/rabbitmq/bin/rabbitmq-server"
-
-
-def free_port():
-    with socket.socket() as listener:
-        listener.bind(("127.0.0.1", 0))
-        return listener.getsockname()[1]
 
 
 def answers(port):

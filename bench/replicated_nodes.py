@@ -22,6 +22,7 @@ sys.path.insert(0, str(HERE.parent / "tests" / "integration/helpers"))
 # None of them has types.
 pika: Any = import_module("pika")
 peers: Any = import_module("peers")
+polling: Any = import_module("polling")
 cluster_nodes: Any = import_module("cluster_nodes")
 leveret_broker: Any = import_module("leveret_broker")
 
@@ -119,7 +120,7 @@ class LeveretNodes(Nodes):
             found[:] = [row["leader"] for row in rows if row["name"] == QUEUE]
             return bool(found and found[0])
 
-        cluster_nodes.await_true(known, lambda: f"nobody serves {QUEUE}")
+        polling.await_true(known, lambda: f"nobody serves {QUEUE}")
         return next(place for place, node in enumerate(self.cluster.nodes)
                     if found[0].startswith(f"{node.name}@"))
 

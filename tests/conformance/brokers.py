@@ -3,7 +3,6 @@
 import os
 import shlex
 import shutil
-import socket
 import subprocess
 import sys
 import tempfile
@@ -14,6 +13,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests/integration/helpers"))
 import leveret_broker  # noqa: E402  (what starts and kills `leveret serve` for every test)
+from free_ports import free_port  # noqa: E402
 
 
 def _run(command, env=None):
@@ -102,7 +102,7 @@ class RabbitMq(Foreign):
         """`settings` are lines of rabbitmq.conf, `advanced` is Erlang for what has no such line."""
         self.scripts = scripts
         self.directory = Path(tempfile.mkdtemp(prefix="rabbitmq-conformance-"))
-        ports = _free_ports(3)
+        ports = [free_port() for _ in range(3)]
         super().__init__(f"amqp://127.0.0.1:{ports[0]}", str(self.scripts / "rabbitmqctl"))
         (self.directory / "rabbitmq.conf").write_text(
             "\n".join(["disk_free_limit.absolute = 1MB", *settings, ""]))
@@ -145,11 +145,3 @@ class RabbitMq(Foreign):
                        stdout=subprocess.DEVNULL, env={**os.environ, **self._env})
         shutil.rmtree(self.directory, ignore_errors=True)
         return None
-
-
-def _free_ports(count):
-    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
-    ports = [open_socket.getsockname()[1] for open_socket in sockets]
-    for open_socket in sockets:
-        open_socket.close()
-    return ports

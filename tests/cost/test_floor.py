@@ -6,8 +6,9 @@ import subprocess
 import tempfile
 import unittest
 
-from cluster_nodes import PortHolder, await_true
+from cluster_nodes import PortHolder
 from leveret_broker import LEVERET, spawn
+from polling import await_true
 
 CONFIRMED = ("--persistent", "--confirm", "1")
 

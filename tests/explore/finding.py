@@ -1,8 +1,10 @@
 """What a check raises, and how long it waits first."""
 
+import operator
 import os
 import re
-import time
+
+import polling
 
 # What has not happened by then does not happen. No check measures time against this.
 GIVE_UP_S = int(os.environ.get("LEVERET_GIVE_UP_S", 90))
@@ -22,8 +24,7 @@ def short(value, limit=600):
 
 def eventually(fault_of):
     """Polls until `fault_of` returns nothing, and raises its last result if it never does."""
-    deadline = time.monotonic() + GIVE_UP_S
-    while fault := fault_of():
-        if time.monotonic() > deadline:
-            raise Finding(fault)
-        time.sleep(0.1)
+    try:
+        polling.eventually(fault_of, operator.not_, pause_s=0.1, give_up_s=GIVE_UP_S)
+    except polling.GaveUp as end:
+        raise Finding(end.last) from None

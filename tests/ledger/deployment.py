@@ -12,8 +12,9 @@ from pathlib import Path
 import amqp
 
 import durable_files
-from cluster_nodes import Cluster, Node, PortHolder, await_true
+from cluster_nodes import Cluster, Node, PortHolder
 from management_api import basic
+from polling import await_true
 
 HERE = Path(__file__).resolve().parent
 # A client gives up its connection after this time without a reply.

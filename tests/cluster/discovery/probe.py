@@ -4,17 +4,16 @@ import faulthandler
 import json
 import os
 import queue
-import random
-import socket
 import subprocess
 import sys
 import tempfile
 import threading
-import time
 import unittest
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "integration/helpers"))
+from free_ports import free_port  # noqa: E402,F401
+from polling import await_true  # noqa: E402
 
 PROBE = os.environ.get("DISCOVERY_PROBE", "build/release/bin/discovery_probe")
 WATCHDOG_S = 500
@@ -152,26 +151,4 @@ class Case(unittest.TestCase):
 
 
 def until(condition, what):
-    """Asks again and again; the watchdog is the only limit."""
-    last = time.monotonic() + WATCHDOG_S / 2
-    while True:
-        found = condition()
-        if found:
-            return found
-        if time.monotonic() > last:
-            raise AssertionError(f"never came true: {what}")
-        time.sleep(0.02)
-
-
-def free_port():
-    """Free for TCP and UDP, and below those that the system gives to whoever asks for none: a server that takes it a moment later
-    finds it free still."""
-    while True:
-        port = random.randrange(10_000, 32_000)
-        try:
-            for kind in (socket.SOCK_STREAM, socket.SOCK_DGRAM):
-                with socket.socket(socket.AF_INET, kind) as one:
-                    one.bind(("127.0.0.1", port))
-        except OSError:
-            continue
-        return port
+    return await_true(condition, lambda: f"never came true: {what}", pause_s=0.02)

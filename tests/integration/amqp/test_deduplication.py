@@ -14,6 +14,7 @@ import link_peers
 import released
 from cluster_nodes import OperateCase, connect, hang_up
 from leveret_broker import LEVERET, Broker, BrokerCase, needs_own_broker
+from polling import eventually
 from raw_amqp import RawConnection, method
 from stomp_case import StompCase
 
@@ -179,8 +180,8 @@ class Links(unittest.TestCase):
         return channel
 
     def await_depths(self, channels, depths):
-        link_peers.eventually(lambda: [link_peers.depth(one) for one in channels],
-                              lambda found: found == depths)
+        eventually(lambda: [link_peers.depth(one) for one in channels],
+                   lambda found: found == depths)
 
     def test_shovels_take_messages_to_another_broker_and_back_unchanged(self):
         here, there = link_peers.Leveret(self, "here"), link_peers.Leveret(self, "there")
@@ -196,7 +197,7 @@ class Links(unittest.TestCase):
                 "src-uri": source, "src-queue": "q", "dest-uri": destination, "dest-queue": "q",
                 "src-delete-after": count})
             self.await_depths(channels, depths)
-            link_peers.eventually(lambda: not owner.do("GET", "/parameters/shovel"))
+            eventually(lambda: not owner.do("GET", "/parameters/shovel"))
         publish(channels[0], *self.IDS)
         self.assertEqual(count, link_peers.depth(channels[0]))
         self.assertEqual([{"x-deduplication-header": one} for one in self.IDS],

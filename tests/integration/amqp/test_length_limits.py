@@ -3,7 +3,8 @@
 import unittest
 
 from leveret_broker import main, needs_own_broker
-from link_peers import PERSISTENT, Leveret, depth, eventually
+from link_peers import PERSISTENT, Leveret, depth
+from polling import eventually
 from raw_amqp import RawConnection, publish_bytes
 
 

@@ -13,9 +13,10 @@ import pika
 
 import released
 import sqs_client
-from cluster_nodes import Cluster, await_true
+from cluster_nodes import Cluster
 from leveret_broker import LEVERET, Broker, needs_own_broker
 from management_api import ManagementCase
+from polling import await_true
 from released_contents import ask, connect
 
 LONG = "n" * 300

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import leveret_broker
 from leveret_broker import needs_own_broker
+from polling import await_true
 from raw_amqp import RawConnection, entry, frame, method, publish_bytes, short_string, table
 from ctl_case import CtlCase
 
@@ -67,8 +68,7 @@ class Backlog(CtlCase):
             client.send(b"".join(
                 publish_bytes("", "q", struct.pack(">Q", number) + bytes(992), persistent)
                 for number in range(first, first + 1000)))
-        while client.message_count("q") < self.count:
-            time.sleep(0.01)
+        await_true(lambda: client.message_count("q") >= self.count, pause_s=0.01)
         return client
 
     def take_all(self, client):

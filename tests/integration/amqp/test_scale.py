@@ -11,9 +11,10 @@ import leveret_broker
 import raw_amqp
 import scale_client
 import scale_workload
-from cluster_nodes import OperateCase, await_true
+from cluster_nodes import OperateCase
 from counting_proxy import CountingProxy
 from leveret_broker import BrokerCase, needs_own_broker
+from polling import await_true
 
 
 class ScaleCase(BrokerCase):

@@ -7,7 +7,8 @@ from urllib.parse import urlsplit
 
 from kit_case import LONG_MS, PERSISTENT, KitCase
 from leveret_broker import main, needs_own_broker
-from link_peers import Leveret, depth, eventually
+from link_peers import Leveret, depth
+from polling import eventually
 from raw_amqp import RawConnection, method, publish_bytes, short_string, table
 
 ACK = method(1, 60, 80, struct.pack(">QB", 1, False))

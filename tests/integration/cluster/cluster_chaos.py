@@ -27,9 +27,9 @@ import leveret_broker
 import node_network
 from chaos_clients import (AMQP_PORT, BROKEN, DEAD, EVERYWHERE, Consumer, Declarer, Ledger,
                            PERSISTENT, SINGLE, Publisher, connected)
-from cluster_nodes import await_true
 from discovered_cluster import DiscoveredCluster
 from discovery_services import ClassicConfig
+from polling import await_true
 
 NODES = 3
 QUEUES = [f"q{number}.{i}" for number in range(NODES) for i in range(2)]  # by their homes

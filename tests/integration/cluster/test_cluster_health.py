@@ -6,8 +6,9 @@ import urllib.error
 import urllib.request
 
 import leveret_broker
-from cluster_nodes import OperateCase, await_true
+from cluster_nodes import OperateCase
 from leveret_broker import needs_own_broker
+from polling import await_true
 
 
 @needs_own_broker

@@ -5,8 +5,9 @@ import unittest
 
 import pika
 
-from cluster_nodes import OperateCase, await_true, connect, hang_up
+from cluster_nodes import OperateCase, connect, hang_up
 from leveret_broker import needs_own_broker
+from polling import await_true
 
 
 @needs_own_broker

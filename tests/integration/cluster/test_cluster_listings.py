@@ -11,9 +11,10 @@ import urllib.request
 import pika
 
 import leveret_broker
-from cluster_nodes import OperateCase, await_true, connect, hang_up
+from cluster_nodes import OperateCase, connect, hang_up
 from leveret_broker import needs_own_broker
 from management_api import basic
+from polling import await_true
 from test_shared_topology import ctl, listed
 
 

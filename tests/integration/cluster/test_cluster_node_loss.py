@@ -13,8 +13,9 @@ import leveret_broker
 import node_network
 from chaos_clients import BROKEN, PERSISTENT, connected
 from cluster_chaos import NODES, QUEUES, Round, until
-from cluster_nodes import GIVE_UP_S, Cluster, OperateCase, PortHolder, await_true, connect, hang_up
+from cluster_nodes import Cluster, OperateCase, PortHolder, connect, hang_up
 from leveret_broker import needs_own_broker
+from polling import GIVE_UP_S, await_true
 
 HELPERS = leveret_broker.ROOT / "tests/integration/helpers"
 

@@ -12,8 +12,9 @@ from pathlib import Path
 import pika
 
 import leveret_broker
-from cluster_nodes import Cluster, Node, OperateCase, await_true, connect, hang_up
+from cluster_nodes import Cluster, Node, OperateCase, connect, hang_up
 from leveret_broker import needs_own_broker
+from polling import await_true
 
 MANUAL = Path(__file__).resolve().parents[3] / "docs" / "cluster-recovery.md"
 LEADERS = "quorum-queues-without-elected-leaders"

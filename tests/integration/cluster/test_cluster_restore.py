@@ -8,8 +8,9 @@ import pika
 import file_faults
 import released
 import released_contents
-from cluster_nodes import Cluster, OperateCase, await_true, connect, hang_up
+from cluster_nodes import Cluster, OperateCase, connect, hang_up
 from leveret_broker import needs_own_broker
+from polling import await_true
 from stream_clients import TRACKED, Reader, append, declare
 from sqs_client import client_of
 

@@ -7,8 +7,8 @@ from pika.spec import Basic, Queue
 
 from kit_case import LONG_MS, PERSISTENT, KitCase, request
 from leveret_broker import main
-from link_peers import eventually
 from management_api import basic
+from polling import eventually
 from raw_amqp import RawConnection, method, publish_bytes
 
 HOUR_MS = 3_600_000

@@ -7,8 +7,9 @@ from pika.frame import Method
 from pika.spec import Connection, Queue
 
 import leveret_broker
-from cluster_nodes import OperateCase, await_true, connect, hang_up
+from cluster_nodes import OperateCase, connect, hang_up
 from leveret_broker import needs_own_broker
+from polling import await_true
 from raw_amqp import RawConnection, publish_bytes
 
 

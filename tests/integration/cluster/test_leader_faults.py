@@ -8,9 +8,10 @@ import time
 import pika
 
 import leveret_broker
-from cluster_nodes import Cluster, OperateCase, await_true, connect, hang_up
+from cluster_nodes import Cluster, OperateCase, connect, hang_up
 from host_faults import HostFaults
 from leveret_broker import needs_own_broker
+from polling import await_true
 from released import clock_at
 
 PERSISTENT = pika.BasicProperties(delivery_mode=2)

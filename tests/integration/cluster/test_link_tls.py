@@ -9,8 +9,9 @@ import unittest
 import pika
 
 from certificates import Authority
-from cluster_nodes import Cluster, OperateCase, await_true, connect, hang_up
+from cluster_nodes import Cluster, OperateCase, connect, hang_up
 from leveret_broker import needs_own_broker
+from polling import await_true
 
 # A node's greeting without TLS: magic, version, verdict, name, challenge.
 GREETING = b"LVRT\x02\0\0" + bytes(range(16))

@@ -6,10 +6,11 @@ import subprocess
 import pika
 
 import leveret_broker
-from cluster_nodes import Cluster, OperateCase, await_true, connect
+from cluster_nodes import Cluster, OperateCase, connect
 from discovery_services import Etcd
 from leveret_broker import LEVERET, needs_own_broker, spawn
 from node_network import Loopback
+from polling import await_true
 
 
 @needs_own_broker

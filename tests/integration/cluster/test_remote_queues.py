@@ -5,8 +5,9 @@ import unittest
 
 import pika
 
-from cluster_nodes import ServingCase, await_true, connect, hang_up
+from cluster_nodes import ServingCase, connect, hang_up
 from leveret_broker import needs_own_broker
+from polling import await_true
 
 PERSISTENT = pika.BasicProperties(delivery_mode=2)
 

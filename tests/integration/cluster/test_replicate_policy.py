@@ -8,8 +8,9 @@ import urllib.request
 import pika
 
 import leveret_broker
-from cluster_nodes import OperateCase, await_true, connect, hang_up
+from cluster_nodes import OperateCase, connect, hang_up
 from leveret_broker import needs_own_broker
+from polling import await_true
 
 PERSISTENT = pika.BasicProperties(delivery_mode=2)
 BY_POLICY = ("set_global_parameter", "cluster_replicate", '"policy"')

@@ -10,8 +10,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pika
 
 import leveret_broker
-from cluster_nodes import Cluster, OperateCase, await_true, connect, hang_up
+from cluster_nodes import Cluster, OperateCase, connect, hang_up
 from leveret_broker import needs_own_broker
+from polling import await_true
 
 PERSISTENT = pika.BasicProperties(delivery_mode=2)
 REPLICATED = "Number of replicated classic queues"

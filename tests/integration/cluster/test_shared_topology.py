@@ -9,8 +9,9 @@ from pathlib import Path
 import pika
 
 import leveret_broker
-from cluster_nodes import SECRET, Cluster, ServingCase, await_true, connect
+from cluster_nodes import SECRET, Cluster, ServingCase, connect
 from leveret_broker import LEVERET, needs_own_broker
+from polling import await_true
 
 
 def ctl(node, *arguments):

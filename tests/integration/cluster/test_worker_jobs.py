@@ -6,10 +6,11 @@ import time
 import pika
 
 import leveret_broker
-from cluster_nodes import OperateCase, await_true, connect, hang_up, suspended
+from cluster_nodes import OperateCase, connect, hang_up, suspended
 from file_faults import ctl
 from leveret_broker import LEVERET, needs_own_broker, spawn
-from link_peers import depth, eventually
+from link_peers import depth
+from polling import await_true, eventually
 from raw_amqp import (FRAME_BODY, FRAME_HEADER, RawConnection, frame, method, publish_bytes,
                       short_string, table)
 

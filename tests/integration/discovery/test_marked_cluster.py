@@ -7,10 +7,11 @@ import time
 import urllib.request
 
 import leveret_broker
-from cluster_nodes import Cluster, OperateCase, await_true
+from cluster_nodes import Cluster, OperateCase
 from discovery_services import Etcd
 from leveret_broker import needs_own_broker
 from node_network import Loopback
+from polling import await_true
 
 TTL_S = 15
 PREFIX = b"/leveret/discovery/rabbitmq/clusters/default/"

@@ -10,9 +10,10 @@ import urllib.request
 from pathlib import Path
 from typing import NamedTuple
 
-from cluster_nodes import Cluster, PortHolder, await_true, connect
+from cluster_nodes import Cluster, PortHolder, connect
 from key_reference import MEANINGS, Mismatch, quoted, table
 from leveret_broker import LEVERET, ROOT
+from polling import await_true
 
 # A metric belongs to the first subject whose pattern matches its name.
 TOTALS = {

@@ -8,8 +8,8 @@ import unittest
 from pathlib import Path
 
 import leveret_broker
-from cluster_nodes import await_true
 from leveret_broker import LEVERET, ROOT, needs_own_broker
+from polling import await_true
 
 PAGES = sorted((ROOT / "docs" / "discovery").glob("*.md"))
 CLEAN = {name: value for name, value in os.environ.items()

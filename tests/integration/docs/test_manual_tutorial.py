@@ -11,13 +11,14 @@ import unittest
 from pathlib import Path
 
 import leveret_broker
-from cluster_nodes import PortHolder, await_true
+from cluster_nodes import PortHolder
 from dev_tree import dev_tree
 from leveret_broker import LEVERET, ROOT, Broker, needs_own_broker, spawn
 from manual_blocks import blocks
 
 sys.path.append(str(ROOT / "tests/kit"))
 import staged_package  # noqa: E402
+from polling import await_true  # noqa: E402
 
 PAGE = ROOT / "docs/tutorial.md"
 PUBLISH, WORK, SEND_BACK, *FAIL_OVER = (

@@ -8,7 +8,6 @@ import socket
 import subprocess
 import tempfile
 import threading
-import time
 import unittest
 from contextlib import contextmanager
 from pathlib import Path
@@ -17,9 +16,8 @@ import pika
 
 from leveret_broker import LEVERET, Broker, suspend
 from peer_relay import PeerRelay
+from polling import await_true
 
-# What has not happened by then does not happen; nothing is measured against it.
-GIVE_UP_S = 240
 SECRET = "s3cret-of-the-tests"
 
 
@@ -82,14 +80,6 @@ class Node:
             [self.ctl_binary, "ctl", "--data-dir", str(self.data), "cluster_status", "--formatter",
              "json"], capture_output=True, text=True)
         return json.loads(done.stdout) if done.returncode == 0 else None
-
-
-def await_true(true, explain, pause_s=0.05):
-    give_up = time.monotonic() + GIVE_UP_S
-    while not true():
-        if time.monotonic() > give_up:
-            raise AssertionError(explain())
-        time.sleep(pause_s)
 
 
 @contextmanager

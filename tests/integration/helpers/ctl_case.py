@@ -2,13 +2,13 @@
 
 import json
 import subprocess
-import time
 
 import pika
 from pika.exceptions import AMQPConnectionError
 
 import leveret_broker
 from leveret_broker import BrokerCase, needs_own_broker
+from polling import eventually
 
 
 @needs_own_broker
@@ -44,6 +44,4 @@ class CtlCase(BrokerCase):
 
     def wait_for(self, ask, expected):
         """Closing is not done in the moment of its answer: clients answer too."""
-        while (seen := ask()) != expected:
-            time.sleep(0.01)
-        return seen
+        return eventually(ask, lambda seen: seen == expected, pause_s=0.01)

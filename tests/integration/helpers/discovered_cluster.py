@@ -12,9 +12,10 @@ from pathlib import Path
 
 import leveret_broker
 import node_network
-from cluster_nodes import SECRET, await_true
+from cluster_nodes import SECRET
 from discovery_services import SERVICES
 from leveret_broker import LEVERET
+from polling import await_true
 
 _MEMBER = re.compile("cluster: (this node leads the cluster|.* leads the cluster)")
 

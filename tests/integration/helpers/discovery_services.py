@@ -10,6 +10,7 @@ import tempfile
 from pathlib import Path
 
 import leveret_broker
+from free_ports import free_port
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[2] / "cluster" / "discovery"))
 from aws_double import Aws  # noqa: E402
@@ -17,7 +18,7 @@ from consul_double import Consul  # noqa: E402
 from faults import FaultyNames, FaultyServer, NAME_FAULTS, FAULTS  # noqa: E402
 from kubernetes_double import Kubernetes  # noqa: E402
 from marathon_double import Marathon  # noqa: E402
-from probe import free_port, until  # noqa: E402
+from probe import until  # noqa: E402
 
 # Where peers are expected that are named without a port.
 PEER_PORT = 25672

@@ -22,8 +22,9 @@ from pathlib import Path
 
 import pika
 
-from cluster_nodes import Cluster, await_true
+from cluster_nodes import Cluster
 from leveret_broker import LEVERET, Broker
+from polling import await_true
 
 SETTINGS = ["journal.size=4MB", "store.ballast_size=4MB", "store.verify_interval=1000"]
 FAULTS = ("flip", "truncate", "delete", "roll back")

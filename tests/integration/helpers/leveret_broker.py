@@ -16,11 +16,12 @@ import subprocess
 import sys
 import tempfile
 import threading
-import time
 import unittest
 import urllib.parse
 import uuid
 from pathlib import Path
+
+from polling import await_true
 
 ROOT = Path(__file__).resolve().parents[3]
 LEVERET = os.environ.get("LEVERET", str(ROOT / "build/release/bin/leveret"))
@@ -160,11 +161,8 @@ class Broker:
 
     def await_log(self, text):
         """Waits until the log holds it: what a client sees may overtake the line about it."""
-        give_up = time.monotonic() + 60
-        while text not in self.log_text():
-            if time.monotonic() > give_up:
-                raise AssertionError(f"the log does not hold {text!r}:\n{self.log_text()}")
-            time.sleep(0.01)
+        await_true(lambda: text in self.log_text(),
+                   lambda: f"the log does not hold {text!r}:\n{self.log_text()}", 0.01, 60)
 
 
 class ForeignBroker:

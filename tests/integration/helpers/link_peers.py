@@ -5,7 +5,6 @@ import json
 import shutil
 import subprocess
 import tempfile
-import time
 from pathlib import Path
 
 import pika
@@ -13,20 +12,10 @@ import pika
 from cluster_nodes import PortHolder, hang_up
 from leveret_broker import LEVERET, Broker
 from management_api import Answer, basic, quoted
+from polling import GIVE_UP_S, eventually
 from released import Release
 
-GIVE_UP_S = 120
 PERSISTENT = pika.BasicProperties(delivery_mode=2)
-
-
-def eventually(read, holds=bool):
-    """Returns the first value of read() that satisfies holds()."""
-    give_up = time.monotonic() + GIVE_UP_S
-    while not holds(value := read()):
-        if time.monotonic() > give_up:
-            raise AssertionError(f"gave up waiting, with {value!r}")
-        time.sleep(0.05)
-    return value
 
 
 class Peer:

@@ -20,8 +20,9 @@ import tempfile
 from pathlib import Path
 from typing import NamedTuple
 
-from cluster_nodes import PortHolder, await_true
+from cluster_nodes import PortHolder
 from leveret_broker import LEVERET, ROOT, Broker, spawn
+from polling import await_true
 
 # A block within a list item is indented.
 BLOCK = re.compile(r"^( *)```([^\n`]*)\n(.*?)^\1```$", re.M | re.S)

@@ -1,7 +1,6 @@
 """The base of the tests of MQTT on one broker."""
 
 import queue
-import time
 
 import paho.mqtt.client as paho
 
@@ -93,9 +92,3 @@ class MqttCase(ManagementCase):
 
     def queues(self):
         return {one["name"]: one for one in self.get("/queues") if one["name"].startswith("mqtt-")}
-
-    def eventually(self, condition):
-        deadline = time.monotonic() + HANGS_S
-        while not condition():
-            self.assertLess(time.monotonic(), deadline)
-            time.sleep(0.02)

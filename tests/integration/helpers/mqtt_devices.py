@@ -10,9 +10,9 @@ import socket
 import threading
 
 import mqtt_wire
-from cluster_nodes import await_true
 from mqtt_wire import (PUBACK, PUBCOMP, PUBLISH, PUBREC, PUBREL, Connection, Message,
                        acknowledgement)
+from polling import await_true
 
 WINDOW = 20
 DUP = 8

@@ -15,10 +15,11 @@ from pathlib import Path
 import pika
 
 from certificates import Authority
-from cluster_nodes import PortHolder, await_true
+from cluster_nodes import PortHolder
 from management_api import basic
 from oauth_provider import (
     ALL, Key, Provider, Renewing, ask_api, base64url, claims_with, connect, login_code, unsigned)
+from polling import await_true
 
 RECORDED = Path(__file__).with_suffix(".json")
 # Leveret decides these cases otherwise on purpose. docs/oauth2.md lists the differences.

@@ -6,23 +6,23 @@ import time
 GIVE_UP_S = 240
 
 
-def await_true(true, explain=lambda: "gave up waiting", pause_s=0.05, give_up_s=GIVE_UP_S):
-    """Returns the first true result of true(), or fails with the text of explain()."""
+class GaveUp(AssertionError):
+    """`last` is the last value that was read."""
+
+    def __init__(self, message, last):
+        super().__init__(message)
+        self.last = last
+
+
+def eventually(read, holds=bool, explain=None, pause_s=0.05, give_up_s=GIVE_UP_S):
+    """Returns the first value of read() that satisfies holds(). explain() describes a failure."""
     give_up = time.monotonic() + give_up_s
-    while not (result := true()):
+    while not holds(value := read()):
         if time.monotonic() > give_up:
-            raise AssertionError(explain())
+            raise GaveUp(explain() if explain else f"gave up waiting, with {value!r}", value)
         time.sleep(pause_s)
-    return result
-
-
-def eventually(read, holds=bool, **timing):
-    """Returns the first result of read() that satisfies holds(), or fails with the last one."""
-    value = None
-
-    def is_done():
-        nonlocal value
-        value = read()
-        return holds(value)
-    await_true(is_done, lambda: f"gave up waiting, with {value!r}", **timing)
     return value
+
+
+def await_true(true, explain=None, pause_s=0.05, give_up_s=GIVE_UP_S):
+    return eventually(true, bool, explain, pause_s, give_up_s)

@@ -20,8 +20,9 @@ import released_keys
 import released_links
 import released_retries
 import released_topics
-from cluster_nodes import Cluster, await_true
+from cluster_nodes import Cluster
 from leveret_broker import LEVERET, ROOT, Broker
+from polling import await_true
 
 FOLDER = ROOT / "tests" / "released"
 # The folders, from the oldest version to the newest.

@@ -4,7 +4,7 @@ import hashlib
 
 import pika
 
-from cluster_nodes import await_true
+from polling import await_true
 from released_contents import GIVE_UP_S, PERSISTENT, ask, connect
 
 STREAM_LENGTH = 2000

@@ -1,7 +1,7 @@
 """Delivery counts, a delayed retry and a waiting dead letter, which are recorded since 0.5.0, and
 whether a broker still has them. The checks can be repeated, because they consume none of these."""
 
-from cluster_nodes import await_true
+from polling import await_true
 from released_contents import PERSISTENT, ask, connect
 
 FAILURES = 3

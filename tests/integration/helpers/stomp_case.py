@@ -1,9 +1,8 @@
 """StompCase has a broker with STOMP over TCP and WebSocket, and the HTTP API."""
 
-import time
 
 from management_api import ManagementCase
-from raw_stomp import HANGS_S, RawStomp
+from raw_stomp import RawStomp
 
 LISTENERS = ("management.tcp.port=0", "management.tcp.ip=127.0.0.1",
              "stomp.listeners.tcp.1=127.0.0.1:0", "web_stomp.tcp.listener=127.0.0.1:0")
@@ -36,12 +35,6 @@ class StompCase(ManagementCase):
 
     def fails(self, frame, message):
         self.assertEqual(("ERROR", message), (frame.command, frame.headers.get("message")), frame)
-
-    def eventually(self, condition):
-        deadline = time.monotonic() + HANGS_S
-        while not condition():
-            self.assertLess(time.monotonic(), deadline)
-            time.sleep(0.02)
 
     def ready(self, queue):
         return self.get(f"/queues/%2F/{queue}")["messages_ready"]

@@ -4,7 +4,8 @@ import collections
 
 import pika
 
-from cluster_nodes import GIVE_UP_S
+from polling import GIVE_UP_S
+
 
 STREAM = {"x-queue-type": "stream"}
 TRACKED = {"x-stream-automatic-offset-tracking": True}

@@ -8,6 +8,7 @@ from pika.exceptions import AMQPError, ChannelClosedByBroker, NackError
 
 from kit_case import LONG_MS
 from kit_primitives import PrimitivesCase
+from polling import await_true
 from raw_amqp import method, short_string, table
 
 LOST = "connection 'worker' has not returned"
@@ -132,8 +133,7 @@ class Lenient(LostCase):
             settling = pool.submit(self.ask, "POST", "/test/settle", {"timeout_ms": timeout_ms})
             time.sleep(timeout_ms / 2000)
             tag = channel.basic_get("other")[0].delivery_tag
-            while not settling.done() and not self.report()["warnings"]:
-                time.sleep(0.01)
+            await_true(lambda: settling.done() or self.report()["warnings"], pause_s=0.01)
             channel.basic_ack(tag)
         channel.connection.close()
         self.post("/test/reset")

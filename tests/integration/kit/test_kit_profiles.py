@@ -5,10 +5,10 @@ import unittest
 
 from pika.exceptions import ChannelClosedByBroker
 
-from cluster_nodes import await_true
 from kit_case import LONG_MS, PERSISTENT, KitCase
 from kit_primitives import PrimitivesCase
 from leveret_broker import LEVERET
+from polling import await_true
 
 BACKOFF = {"x-delayed-retry-type": "all", "x-delayed-retry-min": 3_600_000}
 

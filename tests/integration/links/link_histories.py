@@ -21,7 +21,8 @@ import pika
 
 import leveret_broker
 from kit_case import request
-from link_peers import PERSISTENT, Leveret, Peer, eventually
+from link_peers import PERSISTENT, Leveret, Peer
+from polling import eventually
 
 PREFETCH = 5
 SIZE_LIMIT = 2_000_000

@@ -2,8 +2,8 @@
 
 import pika
 
-from cluster_nodes import await_true
 from management_api import ManagementCase
+from polling import await_true
 
 PERSISTENT = pika.BasicProperties(delivery_mode=2)
 

@@ -17,9 +17,10 @@ import time
 from pathlib import Path
 
 import leveret_broker
-from cluster_nodes import PortHolder, await_true
+from cluster_nodes import PortHolder
 from drain_rounds import fill, read_all
 from peer_relay import PeerRelay
+from polling import await_true
 from raw_amqp import RawConnection
 
 GROWTH_MAX_KB = 64 * 1024

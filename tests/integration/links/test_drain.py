@@ -5,7 +5,6 @@ order, none lost and none changed.
 import json
 import signal
 import subprocess
-import time
 
 import pika
 
@@ -13,6 +12,7 @@ import drain_rounds
 import leveret_broker
 from drain_rounds import Drain
 from leveret_broker import BrokerCase, needs_own_broker
+from polling import await_true
 from raw_amqp import RawConnection
 
 MARK = "x-leveret-moved-again"
@@ -177,8 +177,7 @@ class Moving(BrokerCase):
         self.assertIn("Run the same command again", errors)
         moved = json.loads(out)[0]["moved"]
         left = RawConnection(self.address)
-        while left.message_count("moved") != count - moved:
-            time.sleep(0.01)
+        await_true(lambda: left.message_count("moved") == count - moved)
         self.assertLess(moved, count)
         code, rows, errors = self.drain()
         self.assertEqual(

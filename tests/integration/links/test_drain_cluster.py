@@ -6,9 +6,10 @@ import unittest
 import pika
 
 import drain_rounds
-from cluster_nodes import OperateCase, await_true, connect, hang_up
+from cluster_nodes import OperateCase, connect, hang_up
 from drain_rounds import Drain
 from leveret_broker import needs_own_broker
+from polling import await_true
 
 QUORUM = {"x-queue-type": "quorum"}
 ROOMY = {"x-max-length": 1_000_000}

@@ -6,7 +6,8 @@ import pika
 
 from cluster_nodes import OperateCase
 from leveret_broker import main, needs_own_broker
-from link_peers import PERSISTENT, Leveret, Peer, bodies, depth, eventually, numbers, receive
+from link_peers import PERSISTENT, Leveret, Peer, bodies, depth, numbers, receive
+from polling import eventually
 
 LINK_QUEUE = "federation: x -> down"
 

@@ -10,7 +10,8 @@ import pika
 
 import released
 from leveret_broker import main, needs_own_broker
-from link_peers import Leveret, bodies, eventually, receive
+from link_peers import Leveret, bodies, receive
+from polling import eventually
 
 SECRET = "hush-hush"
 UPSTREAM = "/parameters/federation-upstream/%2F/up"

@@ -7,7 +7,8 @@ import time
 import pika
 
 import leveret_broker
-from cluster_nodes import OperateCase, await_true, connect, hang_up
+from cluster_nodes import OperateCase, connect, hang_up
+from polling import await_true
 from shovel_case import PERSISTENT, bodies, numbered, publish
 
 NAMES = ("a", "b", "c")

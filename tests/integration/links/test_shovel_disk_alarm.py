@@ -4,7 +4,8 @@ import time
 import unittest
 
 from leveret_broker import main, needs_own_broker
-from link_peers import PERSISTENT, Leveret, depth, eventually
+from link_peers import PERSISTENT, Leveret, depth
+from polling import eventually
 from test_shovel_memory import MB, await_blocked, shovel, spilled_bytes
 
 # A link reacts to an alarm once it has waited for a second, and its status does not show that.

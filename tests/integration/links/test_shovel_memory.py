@@ -11,7 +11,8 @@ from unittest import mock
 
 import small_volume
 from leveret_broker import main, needs_own_broker, suspend
-from link_peers import PERSISTENT, Leveret, bodies, depth, eventually, receive
+from link_peers import PERSISTENT, Leveret, bodies, depth, receive
+from polling import eventually
 
 MB = 1_000_000
 WATERMARK = "vm_memory_high_watermark.absolute=100MB"

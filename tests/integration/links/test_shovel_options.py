@@ -7,7 +7,8 @@ from unittest import mock
 
 import certificates
 from leveret_broker import main, needs_own_broker
-from link_peers import Leveret, eventually
+from link_peers import Leveret
+from polling import eventually
 
 
 @needs_own_broker

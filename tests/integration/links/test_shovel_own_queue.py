@@ -6,7 +6,8 @@ import unittest
 
 import small_volume
 from leveret_broker import main, needs_own_broker
-from link_peers import PERSISTENT, Leveret, bodies, eventually, numbers, receive
+from link_peers import PERSISTENT, Leveret, bodies, numbers, receive
+from polling import eventually
 
 
 def define(edge, source_uri, name="s", **keys):

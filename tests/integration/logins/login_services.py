@@ -8,8 +8,9 @@ import subprocess
 import threading
 import urllib.parse
 
-from cluster_nodes import PortHolder, await_true
+from cluster_nodes import PortHolder
 from leveret_broker import spawn, suspend
+from polling import await_true
 
 BASE = "dc=example,dc=org"
 PEOPLE = f"ou=people,{BASE}"

@@ -7,7 +7,6 @@ import struct
 import subprocess
 import tempfile
 import threading
-import time
 import unittest
 from pathlib import Path
 
@@ -15,6 +14,7 @@ import pika
 
 import certificates
 from leveret_broker import Broker, BrokerCase, LEVERET, main, needs_own_broker
+from polling import await_true
 from raw_amqp import RawConnection, entry, long_string, method, short_string, table
 
 PATIENCE_S = 120
@@ -54,14 +54,6 @@ def ends(client):
             pass
     except ConnectionResetError:
         pass
-
-
-def wait_until(condition, message):
-    end = time.monotonic() + PATIENCE_S
-    while not condition():
-        if time.monotonic() > end:
-            raise AssertionError(message)
-        time.sleep(0.05)
 
 
 def login(client, user="guest", password="guest"):
@@ -193,7 +185,7 @@ class LimitOfASource(BrokerCase):
 
     def test_a_source_has_so_many_and_others_are_served(self):
         held = [dial(self.broker.port, "127.0.0.9") for _ in range(5)]
-        wait_until(lambda: is_closed(dial(self.broker.port, "127.0.0.9")), "no limit")
+        await_true(lambda: is_closed(dial(self.broker.port, "127.0.0.9")), lambda: "no limit")
         with dial(self.broker.port, "127.0.0.8") as other:
             self.assertEqual(login(other), TUNE)
         self.broker.await_log("127.0.0.9 has 5 connections that have not logged in")

@@ -9,10 +9,10 @@ from pika.spec import Basic, Queue
 
 from kit_case import LONG_MS, KitCase, request
 from leveret_broker import main
-from link_peers import eventually
 from login_case import BOTH
 from login_services import HttpService
 from management_api import basic
+from polling import eventually
 from raw_amqp import RawConnection, publish_bytes
 
 GIVE_UP_S = 60

@@ -8,11 +8,11 @@ from pathlib import Path
 import pika
 
 import certificates
-from cluster_nodes import GIVE_UP_S
 from leveret_broker import main
 from login_case import LoginCase
 from login_decisions import opens
 from login_services import BASE, GROUPS, PEOPLE
+from polling import GIVE_UP_S
 
 PERSON = "/DC=org/DC=example/OU=people/UID="
 NAME_IS_DN = "auth_ldap.user_dn_pattern=${username}"

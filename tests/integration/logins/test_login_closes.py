@@ -10,8 +10,9 @@ from pika.spec import Basic, Queue, Tx
 import mqtt_wire
 from cluster_nodes import SECRET, PortHolder
 from leveret_broker import main
-from link_peers import PERSISTENT, depth, eventually
+from link_peers import PERSISTENT, depth
 from login_case import BOTH, LoginCase
+from polling import eventually
 from raw_amqp import RawConnection, method, publish_bytes
 from raw_stomp import RawStomp, encode
 

@@ -9,12 +9,12 @@ import pika
 
 import leveret_broker
 import mqtt_wire
-from cluster_nodes import GIVE_UP_S, await_true
 from login_case import BOTH, LoginCase
 from login_decisions import connect
 from login_services import usual_answer
 from login_wave import ACCEPTED, CLOSED, UNAVAILABLE, Relay, raise_descriptor_limit, wave
 from oauth_provider import ALL, Key, Provider, login_code
+from polling import GIVE_UP_S, await_true
 
 CLIENTS = 2000
 # The caches of a backend may hold 8 MiB, and the allocator keeps some free memory.

@@ -17,12 +17,13 @@ import leveret_broker
 import login_decisions
 import mqtt_wire
 from certificates import Authority
-from cluster_nodes import OperateCase, PortHolder, await_true, hang_up
+from cluster_nodes import OperateCase, PortHolder, hang_up
 from leveret_broker import needs_own_broker
 from login_case import ANY_TOPIC, BOTH, PATIENT, LoginCase
 from login_decisions import CASES, connect, opens
 from login_services import GROUPS, PEOPLE, HttpService, usual_answer
 from management_api import ManagementCase
+from polling import await_true
 from raw_stomp import RawStomp
 
 

@@ -16,13 +16,14 @@ import mqtt_wire
 import oauth_decisions
 import raw_amqp
 from certificates import Authority
-from cluster_nodes import OperateCase, await_true, hang_up
+from cluster_nodes import OperateCase, hang_up
 from leveret_broker import LEVERET, Broker, BrokerCase, needs_own_broker
 from management_api import basic
 from oauth_decisions import CHAIN, MANAGER, forged
 from oauth_provider import (
     ALL, PATIENT, Key, Provider, Renewing, ask_api, base64url, claims_with, connect, login_code,
     unsigned)
+from polling import await_true
 from raw_stomp import RawStomp
 
 USUAL = (*CHAIN, *PATIENT, "auth_oauth2.resource_server_id=rabbitmq")

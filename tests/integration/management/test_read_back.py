@@ -7,8 +7,8 @@ import urllib.request
 import pika
 
 import leveret_broker
-from cluster_nodes import await_true
 from management_api import ManagementCase
+from polling import await_true
 
 
 @leveret_broker.needs_own_broker

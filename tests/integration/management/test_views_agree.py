@@ -15,10 +15,11 @@ import urllib.request
 import pika
 
 import leveret_broker
-from cluster_nodes import OperateCase, await_true, hang_up
+from cluster_nodes import OperateCase, hang_up
 from leveret_broker import needs_own_broker
 from management_api import quoted
 from mqtt_wire import Connection
+from polling import await_true
 
 BODY = b"x" * 100
 PERSISTENT = pika.BasicProperties(delivery_mode=2)

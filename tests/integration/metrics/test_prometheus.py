@@ -3,7 +3,6 @@
 import contextlib
 import json
 import shutil
-import socket
 import subprocess
 import time
 import unittest
@@ -14,6 +13,7 @@ import urllib.request
 import pika
 
 import leveret_broker
+from free_ports import free_port
 from leveret_broker import BrokerCase, needs_own_broker
 
 # What panels multiply with, so that they know node and cluster.
@@ -48,12 +48,6 @@ SIZES = '100.0 1000.0 10000.0 100000.0 1e+06 1e+07 5e+07 1e+08 +Inf'.split()
 def get(url):
     with urllib.request.urlopen(url) as answer:
         return answer.read().decode()
-
-
-def free_port():
-    with contextlib.closing(socket.socket()) as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
 
 
 @needs_own_broker

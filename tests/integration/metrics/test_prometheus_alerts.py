@@ -20,9 +20,10 @@ import yaml
 
 import certificates
 import leveret_broker
-from cluster_nodes import OperateCase, PortHolder, await_true, hang_up
+from cluster_nodes import OperateCase, PortHolder, hang_up
 from file_faults import ctl, flip_bit, publish, take_all
 from leveret_broker import ROOT, BrokerCase, needs_own_broker
+from polling import await_true
 
 FILE = ROOT / "packaging/share/alerts.yml"
 RULES = [rule for group in yaml.safe_load(FILE.read_text())["groups"] for rule in group["rules"]]

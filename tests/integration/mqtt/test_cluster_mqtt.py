@@ -7,12 +7,13 @@ import subprocess
 import time
 
 import leveret_broker
-from cluster_nodes import Cluster, Node, OperateCase, PortHolder, await_true, suspended
+from cluster_nodes import Cluster, Node, OperateCase, PortHolder, suspended
 from leveret_broker import needs_own_broker
 from mqtt_case import LASTING
 from mqtt_devices import Fleet, read_retained
 from mqtt_wire import (CONNACK, CONNECT, DISCONNECT, PUBACK, PUBLISH, Connection, Message,
                        acknowledgement, packet, text)
+from polling import await_true
 
 SESSION_TAKEN_OVER = 0x8E
 

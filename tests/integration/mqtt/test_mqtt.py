@@ -16,6 +16,7 @@ from kit_case import LONG_MS, KitCase
 from leveret_broker import main, needs_own_broker
 from mqtt_case import LASTING, MqttCase
 from mqtt_wire import HANGS_S, Message
+from polling import await_true
 from raw_stomp import RawStomp
 
 
@@ -317,13 +318,13 @@ class Sessions(MqttCase):
         client.subscribe({"a": 0, "b": 1})
         self.disconnect(client, {"session-expiry": 7200})
         # The socket may close before the core has ended the session.
-        self.eventually(lambda: {f"mqtt-subscription-cqos{qos}": 7_200_000 for qos in (0, 1)} == {
+        await_true(lambda: {f"mqtt-subscription-cqos{qos}": 7_200_000 for qos in (0, 1)} == {
             name: one["arguments"]["x-expires"] for name, one in self.queues().items()})
         self.publish(self.client("writer"), "a", "kept")
         client = self.client("c", present=True, clean=False)
         self.assertEqual(b"kept", self.receive(client).payload)
         self.disconnect(client)
-        self.eventually(lambda: not self.queues())
+        await_true(lambda: not self.queues())
         self.disconnect(self.client("c", clean=False, properties=LASTING))
         self.client("c", properties=LASTING)
 
@@ -345,7 +346,7 @@ class Sessions(MqttCase):
 
     def test_a_close_during_an_alarm_loses_neither_a_will_nor_a_repeated_publish(self):
         self.restart_with("disk_free_limit.absolute=1000000GB")
-        self.eventually(lambda: self.get("/nodes")[0]["disk_free_alarm"])
+        await_true(lambda: self.get("/nodes")[0]["disk_free_alarm"])
         watcher = self.client("watcher")
         watcher.subscribe({"#": 1})
         writer = self.client("w", will=Message("gone", "will", 1), properties=LASTING)

@@ -4,6 +4,7 @@ import mqtt_wire as wire
 from leveret_broker import main, needs_own_broker
 from mqtt_case import LASTING, MqttCase
 from mqtt_wire import Message
+from polling import await_true
 
 NOT_AUTHORIZED = 0x87
 
@@ -17,13 +18,13 @@ class Order(MqttCase):
         worker.subscribe({"jobs": 1})
         self.publish(self.client("sender"), "jobs", "job")
         self.restart_with("disk_free_limit.absolute=1000000GB")
-        self.eventually(lambda: self.get("/nodes")[0]["disk_free_alarm"])
+        await_true(lambda: self.get("/nodes")[0]["disk_free_alarm"])
         resumed = {"clean": False, "present": True, "properties": LASTING}
         worker = self.client("worker", **resumed)
         job = self.receive(worker, acknowledges=False)
         worker.send(worker.publish_bytes(Message("results", "result", 1, False, 9)) +
                     wire.acknowledgement(wire.PUBACK, job.packet_id))
-        self.eventually(lambda: any(one["state"] == "blocked" for one in self.get("/connections")))
+        await_true(lambda: any(one["state"] == "blocked" for one in self.get("/connections")))
         self.restart_with()
         self.assertEqual(b"job", self.receive(self.client("worker", **resumed)).payload)
 

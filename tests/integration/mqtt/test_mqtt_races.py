@@ -7,9 +7,9 @@ from urllib.parse import urlsplit
 import mqtt_wire as wire
 from kit_case import LONG_MS, KitCase
 from leveret_broker import main
-from link_peers import eventually
 from mqtt_case import LASTING
 from mqtt_wire import Message
+from polling import eventually
 
 LEADER_TIMEOUT_S = 10
 

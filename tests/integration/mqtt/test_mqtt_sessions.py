@@ -14,6 +14,7 @@ from leveret_broker import LEVERET, ROOT, main, needs_own_broker
 from manual_blocks import blocks
 from mqtt_case import LASTING, MqttCase
 from mqtt_wire import Message
+from polling import await_true
 
 RESUMED = {"present": True, "clean": False, "properties": LASTING}
 
@@ -44,7 +45,7 @@ class Wills(MqttCase):
         self.client("without")
         watcher = self.client("watcher", **RESUMED)
         self.assertEqual(b"away", self.receive(watcher).payload)
-        self.eventually(lambda: self.will_of("away") is None)
+        await_true(lambda: self.will_of("away") is None)
         self.publish(self.client("last"), "gone/end", "end")
         self.assertEqual(b"end", self.receive(watcher).payload)
         retained = self.get("/mqtt/retained/%2F")["messages"]
@@ -63,7 +64,7 @@ class Wills(MqttCase):
         self.client("", will=wills["back"])
         self.client("", will=wills["event"])
         self.client("", will=wills["one"]._replace(payload="another"))
-        self.eventually(lambda: not any(self.will_of(name) for name in wills))
+        await_true(lambda: not any(self.will_of(name) for name in wills))
         self.publish(self.client("last"), "gone/end", "end")
         watcher = self.client("watcher", **RESUMED)
         topics = iter(lambda: self.receive(watcher).topic, b"gone/end")
@@ -99,12 +100,12 @@ class Wills(MqttCase):
         self.assertEqual(b"late", self.receive(watcher).payload)
         self.assertIn("due_at", self.will_of("cancelled"))
         self.client("cancelled", **RESUMED)
-        self.eventually(lambda: self.will_of("cancelled") is None)
+        await_true(lambda: self.will_of("cancelled") is None)
 
     def test_a_delayed_will_of_qos_0_survives_a_restart(self):
         will = Message("gone/c", "will", properties={"will-delay": 3000})
         self.client("c", will=will, properties=LASTING).close()
-        self.eventually(lambda: "due_at" in (self.will_of("c") or {}))
+        await_true(lambda: "due_at" in (self.will_of("c") or {}))
         self.restart_with()
         self.assertIn("due_at", self.will_of("c"))
 
@@ -131,13 +132,13 @@ class Wills(MqttCase):
             self.client(name, will=will, login=(name, "pw"))
         delayed = Message("gone/delayed", "delayed", 1, properties={"will-delay": 4})
         self.client("delayed", will=delayed, login=("denied", "pw"), properties=LASTING).close()
-        self.eventually(lambda: "due_at" in self.will_of("delayed"))
+        await_true(lambda: "due_at" in self.will_of("delayed"))
         self.done(201, "PUT", "/topic-permissions/%2F/denied",
                   {"exchange": "amq.topic", "write": "^$", "read": ".*"})
         self.done(204, "DELETE", "/users/deleted")
         self.broker.kill()
         self.broker.start()
-        self.eventually(
+        await_true(
             lambda: not any(map(self.will_of, ("granted", "denied", "deleted", "delayed"))))
         self.publish(self.client("last"), "gone/end", "end")
         watcher = self.client("watcher", **RESUMED)
@@ -155,13 +156,13 @@ class Wills(MqttCase):
                 break
         self.assertEqual((False, 0x88), self.open().connect("c", will=will))
         earlier.close()
-        self.eventually(lambda: self.get("/mqtt/retained/%2F?filter=gone/c")["messages"])
+        await_true(lambda: self.get("/mqtt/retained/%2F?filter=gone/c")["messages"])
         self.done(204, "DELETE", "/queues/%2F/amq.mqtt.retained/contents")
         self.client("c", will=will)
 
     def test_an_alarm_does_not_hide_that_a_blocked_client_is_gone(self):
         self.restart_with("disk_free_limit.absolute=1000000GB")
-        self.eventually(lambda: self.get("/nodes")[0]["disk_free_alarm"])
+        await_true(lambda: self.get("/nodes")[0]["disk_free_alarm"])
         watcher = self.watcher()
         writer = self.client("w", will=Message("gone/w", "will", 1))
         writer.send(writer.publish_bytes(Message("t", "held")))
@@ -177,7 +178,7 @@ class Wills(MqttCase):
         packet = writers[0].publish_bytes(Message("t", "x" * 10_000))
         for writer in writers:
             writer.send(packet)
-        self.eventually(lambda: {one["state"] for one in self.get("/connections")} == {"blocked"})
+        await_true(lambda: {one["state"] for one in self.get("/connections")} == {"blocked"})
         for _ in range(20):
             for writer in writers:
                 writer.send(packet)
@@ -188,7 +189,7 @@ class Wills(MqttCase):
     def set_alarm(self, is_on):
         subprocess.run([LEVERET, "ctl", "--data-dir", self.broker.data_dir, "-q",
                         "set_disk_free_limit", "1000000GB" if is_on else "1MB"], check=True)
-        self.eventually(lambda: self.get("/nodes")[0]["disk_free_alarm"] == is_on)
+        await_true(lambda: self.get("/nodes")[0]["disk_free_alarm"] == is_on)
 
     def work_during_an_alarm(self, qos):
         """Returns a worker that has a job, its result, and its acknowledgement."""
@@ -202,7 +203,7 @@ class Wills(MqttCase):
                 wire.acknowledgement(wire.PUBACK, job.packet_id))
 
     def await_block(self):
-        self.eventually(lambda: any(one["state"] == "blocked" for one in self.get("/connections")))
+        await_true(lambda: any(one["state"] == "blocked" for one in self.get("/connections")))
 
     def expect_result_and_will(self, watcher):
         self.assertEqual([b"result", b"will"], [self.receive(watcher).payload for _ in range(2)])
@@ -377,7 +378,7 @@ class ChannelLimit(MqttCase):
         packet_id = self.receive(reader).packet_id
         reader.close()
         queue = "mqtt-subscription-readerqos1"
-        self.eventually(lambda: self.queues()[queue]["messages_ready"] == 1)
+        await_true(lambda: self.queues()[queue]["messages_ready"] == 1)
         self.done(204, "DELETE", f"/queues/%2F/{queue}/contents")
         reader = self.client("reader", **RESUMED)
         self.done(204, "PUT", self.LIMIT, {"value": 0})
@@ -442,7 +443,7 @@ class ExactlyOnce(MqttCase):
         def set_alarm(is_on):
             subprocess.run([LEVERET, "ctl", "--data-dir", self.broker.data_dir, "-q",
                             "set_disk_free_limit", "1000000GB" if is_on else "1MB"], check=True)
-            self.eventually(lambda: self.get("/nodes")[0]["disk_free_alarm"] == is_on)
+            await_true(lambda: self.get("/nodes")[0]["disk_free_alarm"] == is_on)
 
         self.restart_with("publisher_nack_timeout=200")
         self.reader = self.client("reader", **RESUMED)
@@ -537,7 +538,7 @@ class ExactlyOnce(MqttCase):
             delivery_mode=2, expiration="1000", headers={"x-mqtt-qos2-id": 1}))
         packet_id = self.receive(self.reader).packet_id
         self.reader.close()
-        self.eventually(lambda: self.queues()["mqtt-subscription-readerqos1"]["messages"] == 0)
+        await_true(lambda: self.queues()["mqtt-subscription-readerqos1"]["messages"] == 0)
         self.assertEqual(packet_id, self.client("reader", **RESUMED).expect(wire.PUBREL).packet_id)
 
 
@@ -690,13 +691,13 @@ class Bindings(MqttCase):
         before = self.get(bindings)
         self.done(204, "DELETE", "/exchanges/%2F/devices")
         self.done(201, "PUT", "/exchanges/%2F/devices", declaration)
-        self.eventually(lambda: self.get(bindings) == before)
+        await_true(lambda: self.get(bindings) == before)
         self.assertEqual(5, len(before))
         with amqp.Connection(f"127.0.0.1:{self.port('amqp')}") as connection:
             channel = connection.channel()
             channel.exchange_delete("devices", nowait=True)
             channel.exchange_declare("devices", "topic", durable=True, auto_delete=False)
-        self.eventually(lambda: self.get(bindings) == before)
+        await_true(lambda: self.get(bindings) == before)
 
     def test_one_denied_filter_among_many_leaves_the_others_bound(self):
         self.restart_with("mqtt.disconnect_on_unauthorized=false")

@@ -14,6 +14,7 @@ import pika
 
 import certificates
 from leveret_broker import BrokerCase, LEVERET, main, needs_own_broker
+from polling import await_true
 
 PATIENCE_S = 120
 
@@ -220,10 +221,7 @@ class Reload(TlsCase):
             return wrapped.getpeercert()["serialNumber"]
 
     def wait_for_change(self, before):
-        end = time.monotonic() + PATIENCE_S
-        while self.serial() == before:
-            self.assertLess(time.monotonic(), end, "the new certificate is not served")
-            time.sleep(0.1)
+        await_true(lambda: self.serial() != before, lambda: "the new certificate is not served")
 
     def publish_all_the_time(self, queue):
         connection = self.pika_connection()

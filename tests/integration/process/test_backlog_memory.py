@@ -11,13 +11,12 @@ from pathlib import Path
 import pika
 
 import leveret_broker
-from cluster_nodes import await_true
 from ctl_case import CtlCase
 from host_faults import HostFaults
 from kit_case import PERSISTENT, request
 from leveret_broker import LEVERET, spawn
-from link_peers import eventually
 from management_api import basic
+from polling import await_true, eventually
 from raw_amqp import RawConnection, publish_bytes
 
 # A connection fails if an alarm blocks it for this long.

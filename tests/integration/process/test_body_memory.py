@@ -7,10 +7,10 @@ from pathlib import Path
 import pika
 
 import leveret_broker
-from cluster_nodes import await_true
 from ctl_case import CtlCase
 from kit_case import PERSISTENT, request
 from management_api import basic
+from polling import await_true
 from raw_amqp import RawConnection, publish_bytes
 
 MIB = 1 << 20

@@ -9,8 +9,9 @@ from unittest import mock
 import pika
 
 import leveret_broker
-from cluster_nodes import OperateCase, await_true, hang_up
+from cluster_nodes import OperateCase, hang_up
 from leveret_broker import BrokerCase, needs_own_broker
+from polling import await_true
 from released import clock_at
 
 HOUR_S = 3600

@@ -4,12 +4,12 @@ import re
 import ssl
 import struct
 import subprocess
-import time
 from pathlib import Path
 
 import certificates
 from leveret_broker import LEVERET, main, needs_own_broker
 from management_api import ManagementCase
+from polling import await_true
 from raw_amqp import RawConnection, method, publish_bytes
 
 
@@ -101,8 +101,7 @@ class Budget(ManagementCase):
     def run_shovels(self, count, uris):
         for n in range(count):
             self.done(201, "PUT", f"/parameters/shovel/%2F/s{n}", {"value": shovel(uris)})
-        while [one["state"] for one in self.get("/shovels")] != ["running"] * count:
-            time.sleep(0.1)
+        await_true(lambda: [one["state"] for one in self.get("/shovels")] == ["running"] * count)
 
     def test_shovels(self):
         self.assert_charged_as_measured(lambda: self.run_shovels(100, uris=1))

@@ -14,8 +14,8 @@ import pika
 
 import leveret_broker
 import small_volume
-from cluster_nodes import await_true
 from leveret_broker import Broker, needs_own_broker
+from polling import await_true
 
 FEW = 1024
 PERSISTENT = pika.BasicProperties(delivery_mode=2)

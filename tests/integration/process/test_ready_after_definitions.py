@@ -7,8 +7,9 @@ import subprocess
 import pika
 
 import leveret_broker
-from cluster_nodes import Cluster, OperateCase, PortHolder, await_true
+from cluster_nodes import Cluster, OperateCase, PortHolder
 from leveret_broker import LEVERET, Broker, needs_own_broker
+from polling import await_true
 
 # The import must take longer than a client needs to connect.
 QUEUES = 20_000

@@ -11,9 +11,9 @@ import unittest
 import pika
 
 from chaos_clients import AMQP_PORT, BROKEN
-from cluster_nodes import await_true
 from discovered_cluster import DiscoveryCase
 from leveret_broker import LEVERET, needs_own_broker, spawn, suspend
+from polling import await_true
 
 # Every wait for something silent is longer than this.
 GIVE_UP_S = 60

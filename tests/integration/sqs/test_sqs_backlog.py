@@ -3,7 +3,8 @@
 import unittest
 
 from leveret_broker import main, needs_own_broker
-from link_peers import Leveret, depth, eventually
+from link_peers import Leveret, depth
+from polling import eventually
 from sqs_client import client_of
 
 JOB_COUNT = 10

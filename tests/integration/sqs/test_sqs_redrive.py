@@ -8,7 +8,8 @@ import botocore.exceptions
 
 from kit_case import LONG_MS, KitCase, request
 from leveret_broker import LEVERET, main
-from link_peers import depth, eventually
+from link_peers import depth
+from polling import eventually
 
 HOUR_MS = 3_600_000
 QUORUM = {"x-queue-type": "quorum"}

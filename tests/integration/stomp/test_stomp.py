@@ -12,10 +12,11 @@ import paho.mqtt.client
 import stomp
 from websocket import ABNF
 
-from cluster_nodes import Cluster, await_true
+from cluster_nodes import Cluster
 from kit_case import LONG_MS, KitCase, request
 from leveret_broker import LEVERET, main, needs_own_broker
 from management_api import basic
+from polling import await_true
 from raw_stomp import HANGS_S, RawStomp, encode
 from stomp_case import LISTENERS, StompCase
 
@@ -48,7 +49,7 @@ class Clients(StompCase):
             client.ack(got.headers["message-id"], *more, receipt="done")
             self.assertEqual("done", inbox.take().headers["receipt-id"])
             client.disconnect()
-        self.eventually(lambda: self.get("/queues/%2F/jobs")["messages"] == 0)
+        await_true(lambda: self.get("/queues/%2F/jobs")["messages"] == 0)
 
     def test_a_message_keeps_its_body_and_properties_to_and_from_amqp(self):
         client, channel = self.client(), self.connect().channel()
@@ -89,7 +90,7 @@ class Clients(StompCase):
         again = client.read()
         self.assertEqual((b"3", "true"), (again.body, again.headers["redelivered"]))
         self.does(client, "UNSUBSCRIBE", {"id": "s"})
-        self.eventually(lambda: self.ready("jobs") == 1)
+        await_true(lambda: self.ready("jobs") == 1)
 
     def test_a_transaction_is_all_or_nothing(self):
         for end, second, answer, count in (("ABORT", JOBS, "RECEIPT", 0),

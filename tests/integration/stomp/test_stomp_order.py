@@ -1,6 +1,7 @@
 """An ACK depends on the SEND before it, and a subscription on its permissions."""
 
 from leveret_broker import main, needs_own_broker
+from polling import await_true
 from raw_stomp import encode
 from stomp_case import StompCase
 
@@ -20,7 +21,7 @@ class Order(StompCase):
                              encode("ACK", {"id": job.headers["ack"]}))
                 self.assertEqual("ERROR", worker.read().command)
                 self.assertIsNone(worker.read())
-                self.eventually(lambda: self.ready("jobs") == 1)
+                await_true(lambda: self.ready("jobs") == 1)
 
     def test_a_subscription_ends_with_the_permission_for_its_topic(self):
         self.add_user("ann")

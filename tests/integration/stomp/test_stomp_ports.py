@@ -12,6 +12,7 @@ from certificates import Authority
 from cluster_nodes import PortHolder
 from leveret_broker import LEVERET, Broker, main, needs_own_broker
 from management_api import basic
+from polling import await_true
 from raw_stomp import encode
 from stomp_case import LISTENERS, StompCase
 
@@ -42,7 +43,7 @@ class Limits(StompCase):
         client.socket.sendall(frame(frames, websocket.ABNF.OPCODE_BINARY).format()
                               + frame(b"\x03\xe8", websocket.ABNF.OPCODE_CLOSE).format())
         self.assertIsNone(client.read())
-        self.eventually(lambda: self.ready("jobs") == 3)
+        await_true(lambda: self.ready("jobs") == 3)
 
     def test_clients_that_do_not_log_in_are_closed(self):
         self.restart_with("handshake_timeout=200")

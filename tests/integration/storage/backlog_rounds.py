@@ -16,7 +16,8 @@ from pathlib import Path
 
 import raw_amqp
 import small_volume
-from cluster_nodes import Cluster, await_true
+from cluster_nodes import Cluster
+from polling import await_true
 
 MB = 1 << 20
 BODY_BYTES = 50_000

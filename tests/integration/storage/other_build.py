@@ -11,9 +11,9 @@ from pathlib import Path
 
 import released
 import released_contents
-from cluster_nodes import await_true
 from leveret_broker import LEVERET, Broker, main
 from link_peers import PERSISTENT
+from polling import await_true
 
 BUILDS = (LEVERET, os.environ["OTHER_LEVERET"])
 # Each check requeues the messages, which must keep their order.

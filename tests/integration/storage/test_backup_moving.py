@@ -6,8 +6,9 @@ import unittest
 import pika
 
 import released
-from cluster_nodes import Cluster, OperateCase, await_true, connect, hang_up
+from cluster_nodes import Cluster, OperateCase, connect, hang_up
 from leveret_broker import Broker, needs_own_broker
+from polling import await_true
 
 QUEUES = ("expiring", "due", "retried", "dead")
 

@@ -7,8 +7,8 @@ import unittest
 
 import file_faults
 import small_volume
-from cluster_nodes import await_true
 from leveret_broker import needs_own_broker
+from polling import await_true
 from test_damaged_member import ReplicaCase, bodies, set_aside
 
 

@@ -8,9 +8,9 @@ import pika
 
 import file_faults
 import leveret_broker
-from cluster_nodes import await_true
 from file_faults import ctl, flip_bit, publish, take_all
 from leveret_broker import Broker, BrokerCase, needs_own_broker
+from polling import await_true
 
 
 @needs_own_broker

@@ -13,8 +13,9 @@ import urllib.request
 import pika
 
 import file_faults
-from cluster_nodes import Node, OperateCase, PortHolder, await_true, connect, hang_up
+from cluster_nodes import Node, OperateCase, PortHolder, connect, hang_up
 from leveret_broker import Broker, needs_own_broker, suspend
+from polling import await_true
 from stream_clients import TRACKED, Reader, append, declare
 
 PERSISTENT = pika.BasicProperties(delivery_mode=2)

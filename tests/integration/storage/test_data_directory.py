@@ -11,9 +11,10 @@ import pika
 
 import leveret_broker
 import released
-from cluster_nodes import Cluster, OperateCase, await_true, connect
+from cluster_nodes import Cluster, OperateCase, connect
 from leveret_broker import LEVERET, ROOT, Broker, needs_own_broker
 from manual_blocks import blocks
+from polling import await_true
 from test_damaged_member import flip_bit
 
 NOBODY = 65534

@@ -13,8 +13,9 @@ import leveret_broker
 import raw_amqp
 import released
 import small_volume
-from cluster_nodes import Cluster, OperateCase, await_true
+from cluster_nodes import Cluster, OperateCase
 from leveret_broker import LEVERET, BrokerCase, needs_own_broker
+from polling import await_true
 
 MB = 1 << 20
 BODY_BYTES = 100_000

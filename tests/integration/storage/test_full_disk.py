@@ -15,8 +15,9 @@ import pika
 import file_faults
 import raw_amqp
 import small_volume
-from cluster_nodes import await_true, hang_up
+from cluster_nodes import hang_up
 from leveret_broker import LEVERET, Broker, BrokerCase, needs_own_broker
+from polling import await_true
 from released import clock_at
 
 JOB = bytes(100_000)

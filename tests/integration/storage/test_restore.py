@@ -7,10 +7,11 @@ from pathlib import Path
 
 import pika
 
-from cluster_nodes import Cluster, Node, OperateCase, await_true, connect
+from cluster_nodes import Cluster, Node, OperateCase, connect
 from file_faults import publish, take_all
 from leveret_broker import ROOT, Broker, needs_own_broker
 from manual_blocks import Reader, blocks
+from polling import await_true
 
 PERSISTENT = pika.BasicProperties(delivery_mode=2)
 

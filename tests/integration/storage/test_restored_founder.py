@@ -1,11 +1,12 @@
 """A node that is restored to a time when it was the only member confirms messages alone."""
 
 import leveret_broker
-from cluster_nodes import Cluster, OperateCase, await_true, suspended
+from cluster_nodes import Cluster, OperateCase, suspended
 from file_faults import ctl, publish, snapshot
 from kit_case import request
 from leveret_broker import needs_own_broker
 from management_api import basic
+from polling import await_true
 
 
 @needs_own_broker

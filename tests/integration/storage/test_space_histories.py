@@ -16,9 +16,10 @@ from pathlib import Path
 import pika
 
 import small_volume
-from cluster_nodes import Cluster, await_true, hang_up
+from cluster_nodes import Cluster, hang_up
 from file_faults import ctl
 from leveret_broker import Broker, main, needs_own_broker
+from polling import await_true
 
 FIRST_SEED = int(os.environ.get("LEVERET_SEED", "1"))
 SEEDS = range(FIRST_SEED, FIRST_SEED + int(os.environ.get("LEVERET_SEEDS", "2")))

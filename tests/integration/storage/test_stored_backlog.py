@@ -5,8 +5,8 @@ import os
 import pika
 
 import leveret_broker
-from cluster_nodes import await_true
 from leveret_broker import BrokerCase, needs_own_broker
+from polling import await_true
 
 BODY_BYTES = 20_000
 COUNT = 1500

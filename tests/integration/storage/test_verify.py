@@ -6,9 +6,10 @@ import shutil
 import subprocess
 
 import leveret_broker
-from cluster_nodes import Cluster, OperateCase, await_true, connect
+from cluster_nodes import Cluster, OperateCase, connect
 from file_faults import PERSISTENT, body_of, ctl, flip_bit, publish
 from leveret_broker import LEVERET, Broker, BrokerCase, needs_own_broker
+from polling import await_true
 
 
 def verify(backup, scratch, *options):

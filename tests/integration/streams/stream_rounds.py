@@ -17,12 +17,12 @@ from pathlib import Path
 
 import pika
 
-from cluster_nodes import await_true
 from leveret_broker import LEVERET, ROOT, Broker, spawn
 from stream_clients import Reader
 
 sys.path.insert(0, str(ROOT / "bench"))
 from memory_cgroup import Cgroup  # noqa: E402
+from polling import await_true  # noqa: E402
 
 MB = 1 << 20
 NAME = "leveret-bench-0"

@@ -7,8 +7,9 @@ import subprocess
 import pika
 
 import leveret_broker
-from cluster_nodes import OperateCase, await_true, connect, hang_up
+from cluster_nodes import OperateCase, connect, hang_up
 from leveret_broker import Broker, needs_own_broker
+from polling import await_true
 from stream_clients import TRACKED, Reader, append, declare
 
 

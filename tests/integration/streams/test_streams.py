@@ -11,10 +11,10 @@ from pika.exceptions import ChannelClosedByBroker
 
 import leveret_broker
 import released
-from cluster_nodes import await_true
 from kit_primitives import PrimitivesCase
 from leveret_broker import LEVERET, needs_own_broker
 from management_api import ManagementCase
+from polling import await_true
 from stream_clients import STREAM, TRACKED, Reader, append, declare
 
 QUEUE = "/queues/%2F/s"
