@@ -120,16 +120,23 @@ function(leveret_group target group_max)
     set_target_properties(${target} PROPERTIES UNITY_BUILD_BATCH_SIZE ${group_size})
 endfunction()
 
-# leveret_cold(TARGET): no message passes through it, so it is compiled with less optimisation and
-# in larger groups. With a sanitizer it is not optimised at all, unless the simulations use it.
-function(leveret_cold target)
-    leveret_optimise_less(${target})
-    leveret_group(${target} 56)
-    if(CMAKE_CXX_FLAGS MATCHES "-fsanitize=" AND NOT LEVERET_FUZZ
-            AND NOT CMAKE_CURRENT_SOURCE_DIR MATCHES "/(core|cluster/node|raft|storage)$")
+# leveret_skip_optimiser(TARGET): optimising instrumented code takes most of the time of a build
+# with a sanitizer. So this function turns it off, except where the simulations spend their time.
+function(leveret_skip_optimiser target)
+    if(NOT target MATCHES "^leveret_(protocol$|storage$|raft$|cluster_node$|core)")
         target_compile_options(${target} PRIVATE -O0)
         # A compiler rejects a header that was precompiled with optimisation.
         set_target_properties(${target} PROPERTIES DISABLE_PRECOMPILE_HEADERS ON)
+    endif()
+endfunction()
+
+# leveret_cold(TARGET): no message passes through it, so it is compiled with less optimisation and
+# in larger groups.
+function(leveret_cold target)
+    leveret_optimise_less(${target})
+    leveret_group(${target} 56)
+    if(CMAKE_CXX_FLAGS MATCHES "-fsanitize=" AND NOT LEVERET_FUZZ)
+        leveret_skip_optimiser(${target})
     endif()
 endfunction()
 
@@ -175,6 +182,10 @@ function(leveret_library name)
             target_precompile_headers(${target} REUSE_FROM leveret_core_headers)
         else()
             target_precompile_headers(${target} REUSE_FROM leveret_common_headers)
+        endif()
+        # The preset asan-fast, which CI uses, puts little load on a whole broker.
+        if(CMAKE_CXX_FLAGS MATCHES "-fno-sanitize=null")
+            leveret_skip_optimiser(${target})
         endif()
     endforeach()
 endfunction()

@@ -11,7 +11,6 @@ function(leveret_fuzz name)
     add_executable(${name}_fuzz ${ARG_SOURCES})
     target_link_libraries(${name}_fuzz PRIVATE ${ARG_LIBRARIES} leveret_warnings)
     add_dependencies(fuzz_targets ${name}_fuzz)
-    leveret_sanitizer_labels(sanitizers ${name}_fuzz)
     if(LEVERET_FUZZ)
         target_link_options(${name}_fuzz PRIVATE -fsanitize=fuzzer)
         set(arguments -runs=0 ${corpus})
@@ -23,6 +22,6 @@ function(leveret_fuzz name)
     endif()
     leveret_command_test(${name}_fuzz
         COMMAND ${name}_fuzz ${arguments}
-        LABELS fuzz quick unit whole ${sanitizers}
+        LABELS fuzz quick unit whole asan
         TARGETS ${name}_fuzz)
 endfunction()

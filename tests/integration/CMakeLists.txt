@@ -54,8 +54,13 @@ set(quick
     test_test_broker.Guards.test_serve_has_no_kit
     test_tls.Tls.test_messages_of_all_sizes_go_both_ways)
 
-# These cases run a second time as `lanes.CASE`: behaviour must not depend on io_threads.
-set(with_lanes "^test_(scale|kombu|pika|tls)[.]|test_a_killed_node_costs_no_message_nor_the_queue$")
+# These cases run a second time as `lanes.CASE`: behaviour must not depend on io_threads. They
+# cover each kind of traffic once, and leave out other clients and settings for the same traffic.
+string(JOIN "|" with_lanes
+    "^test_pika[.]"
+    "^test_scale[.](Scale|Durability)[.]"
+    "^test_tls[.](Tls|Sni|Reload|Mutual|RevocationOfChains)[.]"
+    "test_a_killed_node_costs_no_message_nor_the_queue$")
 
 # Starting an interpreter costs as much as a short case. So `./dev test-rest` runs the cases of these
 # files as `batch.CLASS.N`, several of a class at a time, and omits the single tests, which have the

@@ -133,10 +133,10 @@ class CxxLibraryTest(unittest.TestCase):
                  if not line.startswith("d")]
         self.assertEqual(sorted(set(files)), sorted(files))
 
-    def test_the_pipeline_survives_kill_9(self):
-        self.run_command("env", "PIPELINE=build/pipeline/pipeline",
-                         "LEVERET=server/usr/bin/leveret", sys.executable,
-                         ROOT / "tests/broker/app/pipeline_test.py", "Kills")
+    def test_the_pipeline_finishes_its_jobs(self):
+        self.run_command("env", "PIPELINE=build/pipeline/pipeline", sys.executable,
+                         ROOT / "tests/broker/app/pipeline_test.py",
+                         "Kills.test_finishes_its_jobs_at_the_end_of_its_input")
 
 
 if __name__ == "__main__":

@@ -6,19 +6,19 @@
 
 add_custom_target(quick_tests)  # The tests labelled `quick` need these programs.
 
-# CI runs these programs again under a sanitizer. Each sanitizer needs a build of its own, and there
-# is no time for two of the whole broker. `./dev asan` and `./dev tsan` run all programs.
+# CI runs these programs again under a sanitizer, and all fuzz targets under ASan. Each sanitizer
+# needs a build of its own. `./dev asan` and `./dev tsan` run all programs.
 set(leveret_asan_programs
     protocol_test http_codec_test storage_test journal_test cluster_transport_test
-    core_behaviour_test core_cluster_test
-    assembler_fuzz broker_fuzz formation_message_fuzz frame_fuzz journal_fuzz method_fuzz mqtt_fuzz
-    properties_fuzz proxy_fuzz raft_message_fuzz record_fuzz session_fuzz stomp_fuzz table_fuzz
-    websocket_fuzz)
+    core_behaviour_test core_cluster_test amqp_test mqtt_test leveret_sqs_test leveret_net_test
+    leveret_client_test pipeline)
 set(leveret_tsan_programs journal_test leveret_net_test)
 foreach(sanitizer asan tsan)
     add_custom_target(${sanitizer}_tests)
     add_dependencies(${sanitizer}_tests ${leveret_${sanitizer}_programs})
 endforeach()
+# The test of the pipeline reads its queues with `leveret inspect`.
+add_dependencies(asan_tests fuzz_targets leveret)
 
 # leveret_sanitizer_labels(OUT PROGRAM): sets OUT to the sanitizers whose lists have the program.
 function(leveret_sanitizer_labels out program)

@@ -109,7 +109,7 @@ run_other_tests() {
     build_sanitized
 
     sanitizer_options
-    say "the parsers, the journal and the core under ASan and UBSan"
+    say "the parsers, the journal, the core, the protocols and the client under ASan and UBSan"
     run_ctest asan asan-fast --label-regex '^whole$' --label-regex '^asan$' "$@"
     say "the journal and the network threads under TSan"
     without_aslr

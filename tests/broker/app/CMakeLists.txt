@@ -48,8 +48,9 @@ target_compile_options(pipeline PRIVATE -O0)
 set(pipeline
     TARGETS pipeline leveret
     ENVIRONMENT PIPELINE=$<TARGET_FILE:pipeline> LEVERET=$<TARGET_FILE:leveret>)
+leveret_sanitizer_labels(sanitizers pipeline)
 leveret_python_test(embedding.pipeline pipeline_test.Kills
-    LABELS embedding integration concurrent ${pipeline})
+    LABELS embedding integration concurrent whole ${sanitizers} ${pipeline})
 leveret_python_test(embedding.inspect pipeline_test.Inspect LABELS embedding integration ${pipeline})
 
 # A project of its own that embeds the broker: through find_package, from this build tree and from an install prefix.
