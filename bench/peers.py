@@ -1,4 +1,5 @@
 """The brokers that bench/compare loads: those that somebody else runs, and those that it starts itself."""
+import contextlib
 import os
 import pathlib
 import shutil
@@ -42,6 +43,9 @@ class Peer:
     def __init__(self, name, url, pid):
         self.name, self.url, self.pid = name, url, pid
         self.first_answer_s = self.idle_kb = self.idle_resident_kb = None
+
+    def pids(self):
+        return [self.pid]
 
     def takes(self, _options):
         """Whether it can be loaded with these options of `leveret bench`."""
@@ -151,6 +155,36 @@ class Leveret(OwnBroker):
         for setting in settings:
             command += ["--set", setting]
         return command, {}
+
+
+class LeveretCluster(Peer):
+    """Nodes that replicate all durable queues. Clients connect to the first."""
+
+    def __init__(self, binary, settings, size, name):
+        super().__init__(name, None, None)
+        self.binary, self.settings, self.size = binary, settings, size
+        self.running = contextlib.ExitStack()
+
+    def start(self):
+        import cluster_nodes  # It needs pika, which the other brokers do not.
+        with contextlib.ExitStack() as stack:
+            folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="leveret-compare-"))
+            self.cluster = cluster_nodes.Cluster(folder, self.size, self.size, replicate="durable")
+            stack.callback(self.cluster.close)
+            for node in self.cluster.nodes:
+                node.binary = node.ctl_binary = self.binary
+                node.settings = list(self.settings)
+            self.cluster.start()
+            self.cluster.await_ready()
+            self.running = stack.pop_all()
+        self.url = f"amqp://guest:guest@127.0.0.1:{self.cluster.nodes[0].broker.port}"
+        self.pid = self.pids()[0]
+
+    def pids(self):
+        return [node.broker.process.pid for node in self.cluster.nodes]
+
+    def stop(self):
+        self.running.close()
 
 
 class Floor(OwnBroker):

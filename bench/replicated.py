@@ -29,6 +29,8 @@ import time
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from backlogs import cpu_s
+
 HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(HERE.parent / "tests" / "integration/helpers"))
 
@@ -50,16 +52,6 @@ CASES |= {
     for queues in (100, 1000) for every in (1, 100)
 }
 IDLE_SECONDS = 5
-
-
-def cpu_s(pids: list[int]) -> float:
-    """User and system time of these processes."""
-    ticks = 0
-    for pid in pids:
-        stat = Path(f"/proc/{pid}/stat").read_text(encoding="ascii")
-        fields = stat.rpartition(")")[2].split()
-        ticks += int(fields[11]) + int(fields[12])
-    return ticks / os.sysconf("SC_CLK_TCK")
 
 
 def written_bytes(pid: int) -> int:
