@@ -39,7 +39,8 @@ public:
     // Returns the settles that the next commit must contain.
 
     const std::vector<storage::SeqRun>& runs() const { return runs_; }
-    std::vector<storage::SeqRun> take_runs() { return std::exchange(runs_, {}); }
+    /// Acks in random order join to far fewer runs, which the record can also apply in order.
+    std::vector<storage::SeqRun> take_runs() { return joined_runs(std::exchange(runs_, {})); }
     std::vector<Counts> take_counts() { return std::exchange(counts_, {}); }
     /// Notes that the queue begins to deliver. take_delivering() then returns true once.
     void begin_delivering() { delivering_ = true; }

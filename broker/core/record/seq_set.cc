@@ -8,6 +8,20 @@ namespace lvt::broker {
 using storage::Seq;
 using storage::SeqRun;
 
+std::vector<SeqRun> joined_runs(std::vector<SeqRun> runs) {
+    if (runs.size() < 2) return runs;
+    std::ranges::sort(runs, {}, &SeqRun::first);
+    auto last = runs.begin();
+    for (const SeqRun& run : runs) {
+        if (run.first <= last->end())
+            last->count = std::max(last->end(), run.end()) - last->first;
+        else
+            *++last = run;
+    }
+    runs.erase(std::next(last), runs.end());
+    return runs;
+}
+
 std::uint64_t SeqSet::insert_run(SeqRun run) {
     Seq first = std::max(run.first, floor_);
     Seq end = run.end();
@@ -21,9 +35,10 @@ std::uint64_t SeqSet::insert_run(SeqRun run) {
         if (overlap_first < overlap_end) added -= overlap_end - overlap_first;
         first = std::min(first, at->first);
         end = std::max(end, at->second);
-        at = runs_.erase(at);
+        // A run that begins the joined one keeps its place in the tree.
+        at = at->first == first ? std::next(at) : runs_.erase(at);
     }
-    runs_.emplace(first, end);
+    runs_.insert_or_assign(at, first, end);
     absorb_into_floor();
     return added;
 }

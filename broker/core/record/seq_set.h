@@ -9,6 +9,9 @@
 
 namespace lvt::broker {
 
+/// Returns the same seqs as ascending runs, of which no two touch.
+std::vector<storage::SeqRun> joined_runs(std::vector<storage::SeqRun> runs);
+
 class SeqSet {
 public:
     /// Everything below is in the set.

@@ -17,6 +17,11 @@ TEST(SeqSet, RaisesItsFloorOverWhatIsContiguous) {
     EXPECT_FALSE(set.insert(2));
 }
 
+TEST(SeqSet, JoinsRunsThatTouchOrOverlap) {
+    const std::vector<storage::SeqRun> joined{{1, 3}, {5, 6}, {20, 1}};
+    EXPECT_EQ(joined_runs({{20, 1}, {6, 1}, {3, 1}, {5, 4}, {1, 2}, {8, 3}}), joined);
+}
+
 TEST(SeqSet, AgreesWithASetOfNumbers) {
     const std::uint64_t seed = std::random_device{}();
     SCOPED_TRACE("seed " + std::to_string(seed));
