@@ -34,6 +34,7 @@ leveret_library(leveret_rocks_store
         chunk_db.cc
         cold_reader.cc
         cold_store.cc
+        compression_choice.cc
         disk_ledger.cc
         process_exit.cc
         live_filter.cc

@@ -1,5 +1,6 @@
 #include "storage/chunk_db.h"
 
+#include "storage/compression_choice.h"
 #include "storage/live_filter.h"
 #include "storage/named_thread.h"
 #include "storage/patient_files.h"
@@ -302,6 +303,7 @@ private:
         std::make_shared<LiveFilterFactory>(LiveFilterFactory::Of::messages);
     std::shared_ptr<LiveFilterFactory> body_filter_ =
         std::make_shared<LiveFilterFactory>(LiveFilterFactory::Of::bodies);
+    std::shared_ptr<CompressionChoice> compression_ = std::make_shared<CompressionChoice>();
     std::shared_ptr<rocksdb::Cache> cache_;
     std::shared_ptr<PatientFiles> files_;
     std::unique_ptr<rocksdb::Env> env_;
@@ -364,6 +366,8 @@ rocksdb::ColumnFamilyOptions ChunkDbOfRocks::family_options(Space space) {
     table.block_size = 16 * 1024;
     // With this index, a seek reads no block of a table that has only later keys to offer.
     table.index_type = rocksdb::BlockBasedTableOptions::kBinarySearchWithFirstKey;
+    // A shortened key would lead a seek behind a queue's last chunk in a table into that chunk.
+    table.index_shortening = rocksdb::BlockBasedTableOptions::IndexShorteningMode::kNoShortening;
     table.cache_index_and_filter_blocks = true;
     table.block_cache = cache_;
     rocksdb::ColumnFamilyOptions options;
@@ -392,7 +396,7 @@ rocksdb::ColumnFamilyOptions ChunkDbOfRocks::family_options(Space space) {
                                      : LiveFilterFactory::Of::bodies));
     }
     if (space == Space::messages) {
-        options.compression = rocksdb::kLZ4Compression;
+        CompressionChoice::configure(options, compression_);
         options.compaction_filter_factory = message_filter_;
     }
     if (space == Space::bodies) options.compaction_filter_factory = body_filter_;
@@ -477,6 +481,7 @@ Result<void> ChunkDbOfRocks::write(const Batch& batch) {
         LVT_TRY(answer(added));
     }
     const std::lock_guard lock(write_mutex_);
+    compression_->apply(*db_, family(Space::messages));
     return answer(db_->Write(without_log(), &out));
 }
 

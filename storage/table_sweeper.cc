@@ -263,7 +263,8 @@ void TableSweeper::update(Sample& sample, const LiveIndex& live) {
 rocksdb::Status TableSweeper::rewrite(const std::vector<std::string>& names, int level) {
     // The table stays in its level, because a move would also rewrite the tables that it overlaps.
     rocksdb::CompactionOptions options;
-    options.compression = rocksdb::kDisableCompressionOption;
+    // The table may be compressed although flushes do not compress now, and must not grow.
+    options.compression = db_.GetOptions(family_).compression;
     rocksdb::Status status = db_.CompactFiles(options, family_, names, level);
     // RocksDB reports a table that a compaction has replaced as an invalid argument.
     return status.IsInvalidArgument() ? rocksdb::Status::Aborted() : status;

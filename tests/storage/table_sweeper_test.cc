@@ -56,6 +56,31 @@ protected:
         }
         store(batch);
     }
+    /// Writes one table with a chunk for each of `count` messages, and returns its size.
+    std::uint64_t write_table(QueueUid queue, Seq count, const Bytes& content) {
+        const std::uint64_t before = table_bytes();
+        ChunkDb::Batch batch;
+        for (; count > 0; --count) {
+            ChunkBuilder chunk;
+            chunk.add({++last_seq_, {}, content});
+            batch.put(Space::messages, chunk_key(queue, {}, last_seq_), chunk.take());
+        }
+        store(batch);
+        return table_bytes() - before;
+    }
+    /// Writes such messages until flushes do as `compress` says. Returns false if they never do.
+    bool write_until_flushes(bool compress, const Bytes& content) {
+        for (int table = 0; table < 40; ++table) {
+            write_table(kSecond, 400, content);
+            if ((write_table(kSecond, 1, Bytes(kSize, 'x')) < kSize) == compress) return true;
+        }
+        return false;
+    }
+    std::uint64_t table_bytes() {
+        std::uint64_t bytes = 0;
+        for (const Path& table : db_->tables()) bytes += fs_.content(table).size();
+        return bytes;
+    }
     void store(const ChunkDb::Batch& batch) {
         ASSERT_TRUE(db_->write(batch).has_value());
         ASSERT_TRUE(db_->flush().has_value());
@@ -79,8 +104,24 @@ protected:
 
     FaultyFs fs_;
     SeededRandom random_{1};
+    Seq last_seq_ = 0;
     std::unique_ptr<ChunkDb> db_;
 };
+
+TEST_F(TableSweeperTest, FlushesCompressWhileThatPaysAndARewriteAlways) {
+    const Bytes plain(kSize, 'x');
+    const std::uint64_t compressed = write_table(kFirst, kCount, plain);
+    EXPECT_LT(compressed, kCount * kSize / 10);
+    ASSERT_TRUE(write_until_flushes(false, random_.bytes(kSize)));
+
+    const QueueState first{.queue = kFirst, .floor = kCount / 2};
+    const QueueState second{.queue = kSecond, .floor = last_seq_ + 1};
+    const std::uint64_t rewritten = sweep({first, second});
+    EXPECT_GT(rewritten, 0u);
+    EXPECT_LT(rewritten, compressed);
+
+    EXPECT_TRUE(write_until_flushes(true, plain));
+}
 
 TEST_F(TableSweeperTest, ADrainedQueueCostsItsNeighbourNothing) {
     write_chunks(kFirst, 1);
