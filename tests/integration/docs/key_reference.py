@@ -17,7 +17,7 @@ FEATURES = ["proxy_protocol=true", "listeners.ssl.1=0", "ssl_options.certfile=un
             "cluster.secret=secret", "cluster.tls.mode=required",
             "cluster.tls.cacertfile=unread.pem", "mqtt.enabled=true", "stomp.enabled=true"]
 PREFIXES = {"TLS_SERVER": "ssl_options", "TLS_CLIENT": "auth_http.ssl_options",
-            "PROTOCOL": "mqtt", "HTTP_PORT": "management.tcp"}
+            "PROTOCOL": "mqtt"}
 
 
 class Mismatch(Exception):
@@ -166,18 +166,3 @@ def refused_lines():
     yield from table(["keys", "remedy"], *sorted(
         [", ".join(sorted(keys)), f"{remedy[0].upper()}{remedy[1:]}."]
         for remedy, keys in rows.items()))
-
-
-def idle_lines(reasons):
-    """Yields the table of the keys without effect. Keys with the same reason share a row."""
-    ignored = tables()["ignored_keys"]
-    if stale := set(reasons) - {row["because"] for row in ignored}:
-        raise Mismatch(f"{MEANINGS.name} has the stale reasons {sorted(stale)}")
-    rows = {}
-    for row in ignored:
-        reason = reasons.get(row["because"], row["because"])
-        rows.setdefault(reason, set()).add(shown_key(row))
-    rows["Nodes form a cluster without locks, random delays or node types."] = {
-        discovery_key(row) for row in tables()["discovery_keys"] if row["is_ignored"]}
-    yield from table(["keys", "why they have no effect"],
-                     *sorted([quoted(sorted(keys)), reason] for reason, keys in rows.items()))

@@ -53,8 +53,8 @@ def route_rows(old):
     for path, access in paths.items():
         tags = "; ".join(who if len(access) == 1 else f"{verbs}: {who}"
                          for who, verbs in access.items())
-        note = notes.get(path) or "as in RabbitMQ"
-        rows.setdefault(f"{' '.join(access.values())} | {tags} | {note}",
+        note = notes.get(path, "")
+        rows.setdefault(f"{' '.join(access.values())} | {tags} | {note}".rstrip(),
                         []).append(f"`{path}`")
     yield "| paths below `/api` | methods | required tag | notes |"
     yield "|---|---|---|---|"
@@ -97,7 +97,6 @@ def made_anew(text):
         "verbs": lambda _: verb_lines(),
         "keys": lambda _: key_reference.key_lines(
             meanings["section"], key_reference.printed_defaults()),
-        "keys without effect": lambda _: key_reference.idle_lines(meanings["reasons"]),
         "refused keys": lambda _: key_reference.refused_lines(),
         "metrics": lambda _: metric_reference.total_lines(meanings["metrics"]),
         "metrics of objects": lambda _: metric_reference.object_lines(meanings["metrics"]),

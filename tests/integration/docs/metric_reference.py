@@ -35,8 +35,6 @@ OBJECTS = {
 
 
 class Family(NamedTuple):
-    kind: str
-    help: str
     labels: tuple  # It is None if the scrape has no sample.
 
 
@@ -53,12 +51,10 @@ def families(nodes, path):
         url = f"http://127.0.0.1:{node.broker.ports['prometheus']}/metrics{path}"
         with urllib.request.urlopen(url) as answer:
             text += answer.read().decode()
-    helps = dict(re.findall(r"^# HELP (\S+) (.*)", text, re.M))
     found = {}
-    for name, kind in re.findall(r"^# TYPE (\S+) (\S+)", text, re.M):
+    for name in re.findall(r"^# TYPE (\S+)", text, re.M):
         sample = re.search(rf"^{name}(?:_sum)?(\{{.*\}})? \S+$", text, re.M)
-        found[name] = Family(
-            kind, helps[name], sample and tuple(re.findall(r'[{,](\w+)="', sample[1] or "")))
+        found[name] = Family(sample and tuple(re.findall(r'[{,](\w+)="', sample[1] or "")))
     return found
 
 
@@ -124,12 +120,16 @@ def by_subject(names, subjects):
     return found.items()
 
 
-def meaning_of(name, family, notes):
-    return notes.get(name, family.help).rstrip(".") + "."
-
-
 def group_of(name):
     return quoted(scrapes().groups.get(name, []))
+
+
+def shared_rows(names, cells_of):
+    """Returns a row for each set of metrics that have the same cells."""
+    rows = {}
+    for name in names:
+        rows.setdefault(cells_of(name), []).append(name)
+    return [[quoted(names, " "), *cells] for cells, names in rows.items()]
 
 
 def total_lines(notes):
@@ -137,12 +137,9 @@ def total_lines(notes):
     if stale := set(notes) - set(totals) - set(objects):
         raise Mismatch(f"{MEANINGS.name} has the stale metrics {sorted(stale)}")
     for subject, names in by_subject([name for name in totals if name not in objects], TOTALS):
-        rows = [[f"`{name}`", totals[name].kind, meaning_of(name, totals[name], notes),
-                 quoted(totals[name].labels), group_of(name)] for name in names]
-        width = 5 if any(row[4] for row in rows) else 4
         yield from (f"### {subject}", "")
-        yield from table(*(row[:width]
-                           for row in [["metric", "type", "meaning", "labels", "group"], *rows]))
+        yield from table(["metrics", "labels", "group", "note"], *shared_rows(
+            names, lambda name: (quoted(totals[name].labels), group_of(name), notes.get(name, ""))))
         yield ""
 
 
@@ -150,11 +147,8 @@ def object_lines(notes):
     totals, objects, _ = scrapes()
     for subject, names in by_subject(objects, OBJECTS):
         labels, = {objects[name].labels for name in names}
-        yield from (f"### {subject}", "")
-        yield f"Each value of these metrics is labelled with {quoted(labels)}."
-        yield ""
-        yield from table(
-            ["metric", "type", "meaning", "total in `/metrics`", "group"],
-            *([f"`{name}`", objects[name].kind, meaning_of(name, objects[name], notes),
-               "yes" if name in totals else "", group_of(name)] for name in names))
+        yield from (f"### {subject}", "", f"The labels are {quoted(labels)}.", "")
+        yield from table(["metrics", "total", "group", "note"], *shared_rows(
+            names,
+            lambda name: ("yes" if name in totals else "", group_of(name), notes.get(name, ""))))
         yield ""
