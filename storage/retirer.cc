@@ -31,6 +31,11 @@ void Retirer::on_durable() {
     if (has_work() || (!is_watching_ && is_untidy())) thread_.wake.notify_one();
 }
 
+void Retirer::on_read() {
+    const Lock lock(thread_.mutex);
+    quiet_for_ = {};
+}
+
 void Retirer::provide_snapshot(StateSnapshot snapshot) {
     thread_.tell([&] {
         ASSERT(round_ && snapshot.as_of >= round_->wanted);

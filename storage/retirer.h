@@ -35,6 +35,8 @@ public:
     void join() { thread_.join(); }
 
     void on_durable();
+    /// A store that is being read is not quiet, because its journal may soon be consumed.
+    void on_read();
     void provide_snapshot(StateSnapshot snapshot);
     /// The retirement begins when `last` is durable.
     void retire_up_to(Lsn last);

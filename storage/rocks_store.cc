@@ -163,6 +163,11 @@ void RocksStore::append(Lsn lsn, Draft record) {
     journal_.append(lsn, std::move(record));
 }
 
+void RocksStore::read(const ColdRead& read) {
+    retirer_.on_read();
+    reader_.read(read);
+}
+
 void RocksStore::on_durable(Lsn lsn) {
     ledger_.on_journal_written();
     retirer_.on_durable();

@@ -34,7 +34,7 @@ public:
     void copy_to(CopyRequest request) override { copier_.copy_to(std::move(request), appended()); }
     void end_copy(std::optional<Lsn> whole_up_to) override { copier_.end_copy(whole_up_to); }
     void append(Lsn lsn, Draft record) override;
-    void read(const ColdRead& read) override { reader_.read(read); }
+    void read(const ColdRead& read) override;
     void follow_journal() override { reader_.follow_journal(); }
     void provide_snapshot(StateSnapshot snapshot) override {
         retirer_.provide_snapshot(std::move(snapshot));
