@@ -178,11 +178,12 @@ void Channel::on_got_message(const GotMessage& got) {
     method.exchange = Bytes(got.message->exchange());
     method.routing_key = Bytes(got.message->routing_key());
     method.message_count = got.message_count;
-    encode_with_content(session_.output, number_, method, got.message, session_.frame_max);
+    encode_with_content(
+        session_.output, number_, std::move(method), got.message, session_.frame_max);
     if (got.no_ack) return;
     ASSERT(got.index == got_);
     ++got_;
-    tags_.push(method.delivery_tag, 0, got.index);
+    tags_.push(last_tag_, 0, got.index);
 }
 
 // Settling.

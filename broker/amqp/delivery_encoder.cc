@@ -64,7 +64,8 @@ void DeliveryEncoder::encode(
 void encode_with_content(
     OutputBuffer& out, std::uint16_t channel, const amqp::Method& method, const MessagePtr& message,
     std::uint32_t frame_max) {
-    Bytes frame;
+    thread_local Bytes frame;
+    frame.clear();
     amqp::encode_method_frame(frame, channel, method);
     out.append(frame);
     if (message->body().size() >= kSharedFrom)

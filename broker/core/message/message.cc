@@ -272,8 +272,10 @@ MessagePtr MessageBuilder::finish() {
 
 [[gnu::flatten]] MessagePtr MessageBuilder::build(
     MessagePool& pool, const MessageParts& parts, ByteView body) {
-    MessageBuilder builder(pool, parts);
-    builder.append(body);
+    ASSERT(body.size() == parts.body_size);
+    MessageBuilder builder(pool, parts, parts.body_size);
+    put_bytes(builder.space().data(), body);
+    builder.received_ = parts.body_size;
     return builder.finish();
 }
 

@@ -38,8 +38,10 @@ std::uint64_t SeqSet::insert_run(SeqRun run) {
         // A run that begins the joined one keeps its place in the tree.
         at = at->first == first ? std::next(at) : runs_.erase(at);
     }
-    runs_.insert_or_assign(at, first, end);
-    absorb_into_floor();
+    if (first == floor_)
+        floor_ = end;
+    else
+        runs_.insert_or_assign(at, first, end);
     return added;
 }
 
@@ -58,6 +60,7 @@ std::vector<SeqRun> SeqSet::missing(SeqRun run) const {
 }
 
 std::uint64_t SeqSet::erase_run(SeqRun run) {
+    if (run.count == 0) return 0;
     std::uint64_t erased = 0;
     if (run.first < floor_) {
         const Seq floor = std::exchange(floor_, run.first);

@@ -192,7 +192,7 @@ bool ConnectionDriver::has_input() {
     return (tls_ && tls_->holds_input()) || ::poll(&socket, 1, 0) > 0;
 }
 
-void ConnectionDriver::socket_gone(Time now) {
+[[gnu::noinline]] void ConnectionDriver::socket_gone(Time now) {
     gone_ = true;
     unheard_.reset();
     check_peer_at_.reset();

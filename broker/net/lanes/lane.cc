@@ -283,7 +283,7 @@ void Lane::flush_touched(Time now) {
     flushing_.clear();
 }
 
-void Lane::flush(ConnectionDriver& driver, Time now) {
+[[gnu::flatten]] void Lane::flush(ConnectionDriver& driver, Time now) {
     const bool more = driver.flush(now);
     if (driver.finished()) return release(driver);
     driver.wait();
@@ -307,7 +307,7 @@ void Lane::flush_queued(Time now) {
     }
 }
 
-void Lane::release(ConnectionDriver& driver) {
+[[gnu::noinline]] void Lane::release(ConnectionDriver& driver) {
     driver.close_socket();
     const std::uint32_t slot = driver.id().slot;
     drivers_[slot].reset();
