@@ -4,6 +4,8 @@
 #include "protocol/base/byte_reader.h"
 #include "protocol/base/byte_writer.h"
 
+#include <algorithm>
+
 namespace lvt::storage {
 namespace {
 
@@ -98,6 +100,7 @@ std::optional<BodyRef> parse_body_key(ByteView key) {
 
 void ChunkBuilder::add(const ChunkMessage& message) {
     if (empty()) {
+        bytes_.reserve(std::min(2 * taken_bytes_, kChunkBytesMax));
         bytes_.assign(kChunkHeaderBytes, '\0');
         first_ = last_ = message.seq;
     }
@@ -133,6 +136,7 @@ Bytes ChunkBuilder::take() {
     store_big_endian(to + 5, first_);
     store_big_endian(to + 13, last_);
     count_ = 0;
+    taken_bytes_ = bytes_.size();
     return std::exchange(bytes_, Bytes());
 }
 

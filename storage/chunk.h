@@ -82,6 +82,8 @@ public:
 
 private:
     Bytes bytes_;
+    /// This is the size of the last value, from which that of the next one is guessed.
+    std::size_t taken_bytes_ = 0;
     std::uint32_t count_ = 0;
     Seq first_ = 0;
     Seq last_ = 0;

@@ -204,6 +204,10 @@ public:
 
     Result<void> write(const Batch& batch) override;
     Result<void> flush() override {
+        {
+            const std::lock_guard lock(write_mutex_);
+            write_batch_.reset();
+        }
         rocksdb::FlushOptions options;
         options.wait = true;
         return answer(db_->Flush(options, families_));
@@ -298,6 +302,8 @@ private:
     std::mutex compaction_mutex_;
     /// Keeps write() apart from a repair that replaces tables.
     std::mutex write_mutex_;
+    /// The writes up to a flush share its memory, because new pages cost more than the copy.
+    std::optional<rocksdb::WriteBatch> write_batch_;  // guarded by write_mutex_
     std::atomic<bool> stopping_{false};
     std::shared_ptr<LiveFilterFactory> message_filter_ =
         std::make_shared<LiveFilterFactory>(LiveFilterFactory::Of::messages);
@@ -474,13 +480,15 @@ Result<void> ChunkDbOfRocks::with_files(const std::function<Result<void>(const F
 }
 
 Result<void> ChunkDbOfRocks::write(const Batch& batch) {
-    rocksdb::WriteBatch out(batch.size() + 1024);
+    const std::lock_guard lock(write_mutex_);
+    if (!write_batch_) write_batch_.emplace(batch.size() + batch.size() / 2);
+    rocksdb::WriteBatch& out = *write_batch_;
+    out.Clear();
     for (const auto& [space, key, value] : batch.operations()) {
         const rocksdb::Status added = value ? out.Put(family(space), slice(key), slice(*value))
                                             : out.Delete(family(space), slice(key));
         LVT_TRY(answer(added));
     }
-    const std::lock_guard lock(write_mutex_);
     compression_->apply(*db_, family(Space::messages));
     return answer(db_->Write(without_log(), &out));
 }

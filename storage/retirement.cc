@@ -149,8 +149,9 @@ void Retirement::note_bodies(const std::vector<Target>& targets) {
 }
 
 ChunkDb::Batch Retirement::take_batch() {
+    // The builders of busy lanes stay, because they know how much memory their next chunks need.
+    std::erase_if(open_, [](const auto& one) { return one.second.empty(); });
     for (auto& [lane, chunk] : open_) close(lane, chunk);
-    open_.clear();
     pending_bytes_ = 0;
     for (auto& [queue, lanes] : touched_) lanes_.set(queue, std::move(lanes));
     if (!state_written_) {
