@@ -111,13 +111,19 @@ storage::Seq first_unseen(
 
 void Paging::read(Queue& queue, ReadRequest request) {
     queue.reading = true;
+    queue.last_read = ++reads_;
     core_.output.store.emplace_back(std::move(request));
 }
 
+std::uint64_t Paging::share_of_reader(const Queue& queue) const {
+    return core_.options.resident_bytes_max / (1 + reads_ - queue.last_read);
+}
+
 std::size_t Paging::read_bytes(const Queue& queue, bool much) const {
-    if (much || queue.delayed || queue.table || !queue.consumers.empty() ||
-        !queue.waiting_gets.empty())
-        return kReadBytes;
+    if (much || queue.delayed || queue.table) return kReadBytes;
+    // On average, half of a read is still in memory, and a quarter of the share precedes it.
+    if (!queue.consumers.empty() || !queue.waiting_gets.empty())
+        return std::clamp<std::uint64_t>(share_of_reader(queue) / 4 * 5, kPeekBytes, kReadBytes);
     // A start reads from every queue, so the queues share one budget.
     return std::clamp<std::uint64_t>(share_of_queue(core_.topology, kAllPeeksBytes), 1, kPeekBytes);
 }
@@ -418,7 +424,7 @@ bool Paging::write_pages(std::uint64_t enough, std::uint64_t head_bytes) {
 }
 
 void Paging::read_ahead(Queue& queue) {
-    if (queue.order.runs_low())
+    if (queue.order.runs_low(share_of_reader(queue) / 4))
         request_page_in(queue);
     else if (const auto level = queue.order.reads_levels() ? queue.order.low_level() : std::nullopt)
         read_level(queue, *level);

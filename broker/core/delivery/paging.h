@@ -71,6 +71,9 @@ private:
     void page_out();
     void read(Queue& queue, ReadRequest request);
     void read_level(Queue& queue, std::size_t level);
+    /// Divides the memory among the queues that are being read, so that what they read ahead is not
+    /// paged out again. The reads since the queue's last one tell how many those are.
+    std::uint64_t share_of_reader(const Queue& queue) const;
     std::size_t read_bytes(const Queue& queue, bool much) const;
     void lift_level(Queue& queue, LoadedBatch& batch);
     Queue* on_arrived(std::optional<Pages::Arrived> page);
@@ -97,6 +100,7 @@ private:
     /// More messages must be paged out at next_page_out_.
     bool more_ = false;
     storage::PageId last_page_id_;
+    std::uint64_t reads_ = 0;
     Pages pages_{core_};
     /// These are the reads in progress that only inspect messages.
     std::unordered_map<storage::QueueUid, std::shared_ptr<PagedPeek>> peeks_;

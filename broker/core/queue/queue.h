@@ -236,6 +236,8 @@ struct Queue {
     Milliseconds fresh_since{0};
     /// The last read from the store had a body of this size. See ReadGate.
     std::uint64_t largest_read_bytes = 0;
+    /// This is the number of that read among those of all queues. See Paging.
+    std::uint64_t last_read = 0;
     /// A read of its cold messages is under way.
     bool reading = false;
     /// One of its pages cannot be read.

@@ -174,15 +174,16 @@ std::uint64_t QueueOrder::absent_count() const {
     return count;
 }
 
-std::size_t QueueOrder::low_count() const {
-    return kLowBytes / (1 + cold().bytes / std::max<std::uint64_t>(1, cold().count));
+std::size_t QueueOrder::count_of(std::uint64_t bytes) const {
+    return bytes / (1 + cold().bytes / std::max<std::uint64_t>(1, cold().count));
 }
 
-bool QueueOrder::runs_low() const {
+bool QueueOrder::runs_low(std::uint64_t low_bytes) const {
     if (!cold_.active()) return false;
     // The reads of the levels have missed a message. A read of the whole range shows why.
     if (head_.has_priorities()) return levels_.all_read_to() > cold().from;
-    return !head_.lowest().has_pages() && head_.lowest().size() <= low_count();
+    return !head_.lowest().has_pages() &&
+           head_.lowest().size() <= count_of(std::min(low_bytes, kLowBytes));
 }
 
 [[gnu::noinline]] bool QueueOrder::awaits_level() const {

@@ -198,10 +198,13 @@ public:
         const std::vector<storage::Seq>& positions);
 
     bool wants_page_in() const { return cold_.active() && head_.lowest().empty(); }
-    /// Returns true if the store has more messages, and less than about kLowBytes precede them.
-    bool runs_low() const;
+    /// Returns true if the store has more messages, and less than about `low_bytes` precede them.
+    /// A value above kLowBytes counts as that.
+    bool runs_low(std::uint64_t low_bytes = kLowBytes) const;
     /// Returns a level for which that is true. Requires reads_levels().
-    std::optional<std::size_t> low_level() const { return levels_.running_low(low_count()); }
+    std::optional<std::size_t> low_level() const {
+        return levels_.running_low(count_of(kLowBytes));
+    }
     /// Frees the capacity that an earlier backlog has left.
     void shrink_to_fit() {
         head_.shrink_to_fit();
@@ -211,8 +214,8 @@ public:
 private:
     static constexpr std::uint64_t kLowBytes = 512 * 1024;
 
-    /// Returns about how many messages have kLowBytes.
-    std::size_t low_count() const;
+    /// Returns about how many cold messages have so many bytes.
+    std::size_t count_of(std::uint64_t bytes) const;
     /// Returns true if a message that is next in the order may be cold.
     bool awaits_level() const;
     /// Returns null if the first ready message is not in memory.
