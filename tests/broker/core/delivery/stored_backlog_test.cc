@@ -126,6 +126,22 @@ protected:
     std::uint64_t read_messages_ = 0;
 };
 
+TEST_P(PagedBacklog, QueuesThatAreDrainedTogetherReadEachMessageAboutOnce) {
+    constexpr int kQueues = 8;
+    constexpr int kEach = 400;
+    for (int queue = 0; queue < kQueues; ++queue) {
+        declare(std::to_string(queue));
+        bind(std::to_string(queue), "amq.fanout");
+    }
+    fill("amq.fanout", 0, kEach, [](amqp::PropertiesBuilder&, int) {});
+    for (int number = 0; number < kEach; ++number) {
+        for (int queue = 0; queue < kQueues; ++queue)
+            ASSERT_EQ(take(std::to_string(queue), 1), std::vector{number});
+        broker_.advance(Milliseconds{30});
+    }
+    EXPECT_LT(read_messages_, kQueues * kEach * 5U / 4);
+}
+
 TEST_P(PagedBacklog, OnlyTransientMessagesGoToTheScratchFile) {
     declare("q");
     fill("", 0, kCount, [](amqp::PropertiesBuilder& properties, int i) {
