@@ -9,12 +9,16 @@ import contextlib
 import os
 import random
 import re
+import socket
+import struct
 import tempfile
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pika
 
+import raw_amqp
 import small_volume
 from cluster_nodes import Cluster, hang_up
 from file_faults import ctl
@@ -28,6 +32,7 @@ SETTINGS = ["journal.size=8MB", "disk_free_limit.absolute=1MB",
             f"total_memory_available_override_value={MEMORY_KIB}KiB"]
 VOLUME = "48m"
 NOISE = random.Random(0).randbytes(200_000)
+UNCONFIRMED = b"%08d" % -1 + NOISE[:100_000]
 DEAD_LETTERS = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"}
 SOURCES = {
     "plain": DEAD_LETTERS,
@@ -95,14 +100,18 @@ class History:
                 confirmed += 1
         return confirmed
 
-    def fill(self, count):
-        """Publishes up to an alarm, because a cluster also blocks a publisher briefly before it."""
-        def is_done():
-            nonlocal count
-            count -= self.publish(FANOUT, count)
-            return count == 0 or any("disk alarm set" in one.log_text() for one in self.brokers())
+    def flood(self):
+        """Publishes at all nodes at once and without confirms, until none reads any more."""
+        def send(broker):
+            with raw_amqp.RawConnection(broker.host_port).socket as client:
+                client.settimeout(1.5)
+                client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+                with contextlib.suppress(TimeoutError):
+                    for _ in range(600):
+                        client.sendall(raw_amqp.publish_bytes("amq.fanout", "", UNCONFIRMED))
 
-        await_true(is_done, self.explain)
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(send, self.brokers()))
 
     def take(self, queue, count, answer):
         with self.channel() as channel:
@@ -110,7 +119,7 @@ class History:
                 method, _, body = channel.basic_get(queue)
                 if method is None:
                     break
-                assert body[8:] == NOISE, "a message has changed"
+                assert body[8:] == NOISE or body == UNCONFIRMED, "a message has changed"
                 if answer == "ack":
                     self.owed[int(body[:8])] -= 1
                     channel.basic_ack(method.delivery_tag)
@@ -165,11 +174,11 @@ class History:
     def play(self):
         self.declare()
         # Shared bodies are the hard case, because a copy of one frees no space.
-        self.fill(self.rng.choice((100, 300)))
+        self.publish(FANOUT, self.rng.choice((10, 100)))
         steps = [self.publish, self.publish, self.consume, self.reject, self.requeue, self.move,
                  self.restart, self.add_foreign_file]
         self.rng.shuffle(steps)
-        for step in [*steps, self.restart]:
+        for step in [self.flood, *steps, self.restart]:
             self.run(step)
         ending = self.rng.choice((self.take_all, self.purge_all))
         self.run(ending)
