@@ -2,12 +2,8 @@
 leveret_library(leveret_amqp
     SOURCES
         channel.cc
-        channel_consume.cc
-        channel_publish.cc
         channel_table.cc
         confirm_tracker.cc
         connection.cc
-        connection_effects.cc
-        connection_handshake.cc
         delivery_encoder.cc
     LIBRARIES leveret_session)

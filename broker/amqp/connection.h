@@ -72,7 +72,7 @@ private:
     bool skip(const Deliver& delivery) override;
     Milliseconds now() const { return session_.now.monotonic; }
 
-    // connection.cc: octets and frames.
+    // Bytes and frames.
     void take(ByteView input);
     /// A whole publish or ack at the front of the input. False where the common way must look at it.
     bool take_fast(ByteView& input);
@@ -91,7 +91,7 @@ private:
     bool holding() const { return state_ == State::authenticating || state_ == State::opening; }
     void resume();
 
-    // connection.cc: ends.
+    // The end of the connection.
     void fail(const amqp::AmqpError& error);
     /// Sends connection.close, even if the client has sent its own.
     void close_by_broker(const amqp::AmqpError& error);
@@ -101,7 +101,7 @@ private:
     void end();
     void end_after(Milliseconds delay);
 
-    // connection_handshake.cc
+    // The handshake.
     void on_handshake_frame(const amqp::Frame& frame);
     void on_handshake_method(amqp::Method&& method);
     void on_start_ok(amqp::ConnectionStartOk&& method);
@@ -114,7 +114,7 @@ private:
     void refuse_handshake(const amqp::AmqpError& error);
     void refuse_login(ByteView reason, bool is_unavailable = false);
 
-    // connection_effects.cc
+    // The core's effects.
     void apply(const GotMessage& got);
     void apply(const ReturnMessage& returned);
     void apply(const Confirm& confirm);

@@ -3,8 +3,6 @@ get_property(sources GLOBAL PROPERTY leveret_app_sources)
 add_library(leveret_app STATIC
     ${sources}
     application.cc
-    application_opening.cc
-    application_stop.cc
     broker.cc
     broker_operations.cc
     embedding.cc

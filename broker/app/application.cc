@@ -3,12 +3,15 @@
 #include "broker/amqp/connection.h"
 #include "broker/config/feature.h"
 #include "broker/core/context/message_clock.h"
+#include "broker/core/topology/topology.h"
+#include "broker/management/json/definitions.h"
 #include "broker/node/set_aside.h"
 
 #include <boost/json/serialize.hpp>
 #include <fcntl.h>
 
 #include <algorithm>
+#include <utility>
 
 namespace lvt::broker {
 
@@ -246,6 +249,249 @@ void Application::fail(Error error) {
 bool Application::failed() const {
     const std::lock_guard lock(mutex_);
     return failed_;
+}
+
+// ---- Opening the node's ports. They open after the import of load_definitions: before it, a publisher
+// could get a confirm for an unroutable message.
+
+Result<void> Application::read_definition_files() {
+    auto files = read_startup_definitions(
+        node_.config, node_.core->topology(), node_.passwords, node_.random, node_.log);
+    if (files.has_error()) return std::move(files).error();
+    definition_files_ = std::move(*files);
+    return {};
+}
+
+void Application::import_definition_files() {
+    if (definition_files_.empty()) {
+        definitions_ = Definitions::imported;
+        return node_.member ? open_if_ready() : open_alone();
+    }
+    definitions_ = Definitions::importing;
+    DefinitionFile file = std::move(definition_files_.front());
+    definition_files_.pop_front();
+    // A file may refer to what earlier files define, so it is checked after they are committed.
+    node_.thread->administer(
+        std::move(file.import), [this, path = std::move(file.path)](const AdminReply& reply) {
+            // Only a stop sets this flag during an import, and it abandons the start.
+            if (node_.has_opened) return;
+            for (const std::string& line : passed_over_by_import(reply))
+                node_.log.log(LogLevel::warning, "{}: {}", path, line);
+            const std::string fault = fault_of_import(reply);
+            if (fault.empty()) return import_definition_files();
+            fail({ErrorKind::invalid, fmt::format("{}: {}", path, fault)});
+        });
+}
+
+void Application::open_alone() {
+    if (node_.has_opened) return;
+    for (const auto& service : node_.services)
+        if (const Result<void> opened = service->open(); opened.has_error())
+            return fail({ErrorKind::invalid, opened.error().message});
+    if (app_wanted_) return open_to_clients();
+    node_.clients.suspend();
+}
+
+void Application::open_if_ready() {
+    if (node_.has_opened || !app_wanted_ || !node_.member->may_open()) return;
+    ShardFounding& founding = node_.member->founding();
+    if (definitions_ == Definitions::imported) return open_to_clients();
+    if (definitions_ == Definitions::importing || founding.is_awaited()) return;
+    if (definition_files_.empty()) {
+        founding.warn();
+        if (const Result<void> read = read_definition_files(); read.has_error()) {
+            definitions_ = Definitions::importing;
+            return fail(read.error());
+        }
+    }
+    import_definition_files();
+}
+
+void Application::open_to_clients() {
+    node_.has_opened = true;
+    if (const Result<void> opened = node_.clients.open(); opened.has_error())
+        return fail({ErrorKind::invalid, opened.error().message});
+    on_accepting_changed();
+    if (node_.options.on_ready) node_.options.on_ready();
+}
+
+void Application::on_accepting_changed() {
+    node_.thread->call([refuses = !node_.clients.is_accepting() || node_.clients.is_suspended()](
+                           Core& core, Time now) { core.set_refuses_clients(refuses, now); });
+    if (node_.member) node_.member->broadcast_facts(true);
+    notify_services();
+}
+
+void Application::notify_services() {
+    for (const auto& service : node_.services) service->on_change();
+}
+
+Result<void> Application::suspend_listeners(bool suspended) {
+    if (!node_.clients.is_accepting())
+        return Error{ErrorKind::invalid, "the node does not accept clients now"};
+    if (suspended == node_.clients.is_suspended()) return {};
+    if (suspended) {
+        node_.clients.suspend();
+        on_accepting_changed();
+    } else {
+        LVT_TRY(reopen_listeners());
+    }
+    node_.log.log(
+        LogLevel::warning, "the AMQP listeners are {}", suspended ? "suspended" : "resumed");
+    return {};
+}
+
+Result<void> Application::reopen_listeners() {
+    LVT_TRY(node_.clients.reopen());
+    on_accepting_changed();
+    return {};
+}
+
+// ---- Stopping a node, and `leveret ctl stop_app` and `start_app`
+
+namespace {
+
+constexpr Milliseconds kWindDownCheck{20};
+/// How long clients have to reply to connection.close before their sockets are closed.
+constexpr Milliseconds kCloseGrace{500};
+/// How long other nodes then have to reply to this node's clients before they count as down.
+constexpr Milliseconds kPeerGrace{1'000};
+/// How long sockets stay open for close-ok once the core has stopped. py-amqp writes close-ok
+/// before it reports the reason, so an earlier reset would hide the reason from it.
+constexpr Milliseconds kCloseOkGrace{100};
+/// How long the core then has to finish. If the disk takes longer, the stop is not clean.
+constexpr Milliseconds kStopLimit{10'000};
+
+}  // namespace
+
+void Application::stop_app(std::function<void()> done) {
+    node_.log.log(LogLevel::info, "stop_app: listeners are closed, connections end");
+    app_wanted_ = false;
+    node_.clients.refuse_clients();
+    on_accepting_changed();
+    // Before it has opened, a node of a cluster keeps its ports without listening.
+    if (node_.has_opened) node_.clients.suspend();
+    app_stopped_ = std::move(done);
+    end_connections();
+}
+
+void Application::end_connections() {
+    const Milliseconds now = node_.clock.now().monotonic;
+    auto& loop = node_.thread->loop();
+    if (!app_wanted_ && std::ranges::any_of(node_.services, &Service::is_winding_down)) {
+        app_timer_ = std::make_unique<LoopTimer>(
+            loop, [this, &loop] { loop.post([this] { end_connections(); }); });
+        app_timer_->arm_at_latest(now + kWindDownCheck, now);
+        return;
+    }
+    node_.thread->administer(
+        CloseConnections{{}, true, "broker forced connection closure with reason 'shutdown'"},
+        [](const AdminReply&) {});
+    app_timer_ = std::make_unique<LoopTimer>(
+        loop, [this] { node_.clients.drop_connections(Lane::Drop::all); });
+    app_timer_->arm_at_latest(now + kCloseGrace, now);
+    node_.clients.when_empty([this] {
+        node_.thread->loop().post([this] {
+            app_timer_.reset();
+            if (app_stopped_) std::exchange(app_stopped_, nullptr)();
+        });
+    });
+}
+
+Result<void> Application::start_app() {
+    if (node_.member && node_.member->server().status().removed)
+        return Error{
+            ErrorKind::invalid, "this node was removed from its cluster: reset it, then start it"};
+    app_wanted_ = true;
+    if (node_.member && !node_.has_opened) {
+        node_.log.log(
+            LogLevel::info, "start_app: connections are accepted once this node is a member");
+        node_.member->server().begin();
+        open_if_ready();
+        return {};
+    }
+    // The end of the import opens the ports.
+    if (definitions_ != Definitions::imported) return {};
+    LVT_TRY(reopen_listeners());
+    if (!std::exchange(node_.has_opened, true) && node_.options.on_ready) node_.options.on_ready();
+    node_.log.log(LogLevel::info, "start_app: connections are accepted again");
+    return {};
+}
+
+void Application::stop() {
+    {
+        const std::lock_guard lock(mutex_);
+        if (!std::exchange(running_, false)) return;
+    }
+    auto& services = node_.services;
+    std::for_each(services.rbegin(), services.rend(), std::mem_fn(&Service::suspend));
+    if (node_.member) node_.member->server().begin_stop();
+    if (!failed()) stop_gracefully();
+    node_.clients.begin_stop();
+    if (node_.store) node_.store->begin_close();
+    node_.thread->stop_and_join();
+    for (const auto& lane : node_.clients.lanes()) lane->join();
+    std::for_each(services.rbegin(), services.rend(), std::mem_fn(&Service::stop));
+    control_.reset();
+    operations_.reset();
+    if (node_.member) node_.member->server().stop();
+    if (!node_.store) return;
+    // Waits until everything is durable.
+    if (const Result<void> closed = node_.store->close(); closed.has_error() && !failed())
+        fail(closed.error());
+}
+
+void Application::crash() {
+    {
+        const std::lock_guard lock(mutex_);
+        failed_ = true;
+    }
+    node_.thread->loop().stop();
+    set_isolated(true);
+    stop();
+}
+
+void Application::set_isolated(bool isolated) {
+    if (node_.member) node_.member->server().set_isolated(isolated);
+}
+
+void Application::stop_gracefully() {
+    node_.thread->loop().post([this] {
+        node_.clients.refuse_clients();
+        node_.has_opened = true;  // A node that has not opened yet must not do so now.
+        if (node_.member) node_.member->broadcast_facts(true);
+        node_.clients.close_listeners();
+    });
+    node_.thread->begin_stop([this] {
+        // The next leaders of this node's shards cannot open them during an election. An earlier
+        // handover would delay the deletion of this node's exclusive queues.
+        if (node_.member) node_.member->server().resign();
+        {
+            const std::lock_guard lock(mutex_);
+            stopped_ = true;
+        }
+        changed_.notify_all();
+    });
+    std::unique_lock lock(mutex_);
+    const auto over = [this] { return stopped_ || failed_; };
+    if (changed_.wait_for(lock, kCloseGrace, over)) {
+        node_.clients.drop_connections(Lane::Drop::lingering);
+        node_.clients.when_empty([this] {
+            const std::lock_guard notifying(mutex_);
+            lanes_empty_ = true;
+            changed_.notify_all();
+        });
+        changed_.wait_for(lock, kCloseOkGrace, [this] { return lanes_empty_ || failed_; });
+        return;
+    }
+    node_.clients.drop_connections(Lane::Drop::all);
+    if (node_.member) {
+        if (changed_.wait_for(lock, kPeerGrace, over)) return;
+        node_.member->abandon_peers();
+    }
+    if (changed_.wait_for(lock, kStopLimit, over)) return;
+    node_.log.log(
+        LogLevel::error, "the core has not stopped in time, so the shutdown is not clean");
 }
 
 }  // namespace lvt::broker

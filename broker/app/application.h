@@ -70,7 +70,7 @@ private:
     void run();
     void fail(Error error);
 
-    // application_opening.cc has these. They run on the core's thread once that has started.
+    // These open the ports. They run on the core's thread once that has started.
     /// Parses the files of load_definitions into definition_files_.
     Result<void> read_definition_files();
     /// Imports the files one after the other, then opens the ports.
@@ -87,7 +87,7 @@ private:
     Result<void> suspend_listeners(bool suspended);
     Result<void> reopen_listeners();
 
-    // application_stop.cc has these. The first three run on the core's thread.
+    // These stop the node. The first three run on the core's thread.
     /// Closes the listeners and all connections, and then calls `done`. The control socket stays.
     void stop_app(std::function<void()> done);
     /// Continues stop_app() as soon as no service needs its connections.

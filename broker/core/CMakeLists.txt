@@ -63,7 +63,6 @@ leveret_library(leveret_core CORE_HEADERS
         methods/access_gate.cc
         methods/acks.cc
         methods/basic_methods.cc
-        methods/basic_methods_modes.cc
         methods/logins.cc
         methods/moves.cc
         methods/renewal.cc
@@ -162,7 +161,6 @@ leveret_library(leveret_core CORE_HEADERS
         definitions/definition_check.cc
         definitions/definition_events.cc
         definitions/definitions.cc
-        definitions/definitions_parameters.cc
         definitions/import_check.cc
         definitions/long_names.cc
         definitions/lost_queues.cc
@@ -211,7 +209,6 @@ leveret_library(leveret_core CORE_HEADERS
         topology/queue_attributes.cc
         topology/topology.cc
         topology/topology_commands.cc
-        topology/topology_definitions.cc
         topology/topology_errors.cc
         topology/topology_queues.cc
         topology/users.cc

@@ -4,7 +4,6 @@ leveret_library(leveret_links
         transfer/body_reservation.cc
         transfer/carried_message.cc
         transfer/transfer.cc
-        transfer/transfer_memory.cc
     COLD_SOURCES
         federation/exchange_link.cc
         federation/federation.cc

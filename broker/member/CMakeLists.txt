@@ -5,11 +5,8 @@ leveret_library(leveret_member COLD CORE_HEADERS
         cluster_clock.cc
         cluster_listing.cc
         cluster_member.cc
-        cluster_member_health.cc
         cluster_node.cc
-        cluster_node_group.cc
         cluster_node_identity.cc
-        cluster_node_operate.cc
         cluster_server.cc
         cluster_streams.cc
         discovery_thread.cc

@@ -74,7 +74,7 @@ private:
     void on_question(cluster::Question question, std::function<void(cluster::Answer)> respond);
     void on_tick();
 
-    // cluster_member_health.cc has the rest.
+    // The rest handles a disk that hangs, damaged data, and clocks that differ.
     /// Ends this member, so that the next start sets its data aside. Any thread may call it.
     void rejoin(const std::string& reason, bool is_incomplete = false);
     /// Returns true if the member is about to be replaced.

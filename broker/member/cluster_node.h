@@ -60,7 +60,7 @@ public:
         std::uint8_t kind, const std::string& text, std::optional<cluster::NodeId> only,
         Answers done, bool may_take_long);
 
-    // cluster_node_operate.cc: ClusterServer's
+    // ClusterServer forwards these requests of operators.
     void forget(const std::string& node, Done done);
     void leave(Done done);
     void join(const std::string& target, Done done);
@@ -110,14 +110,14 @@ private:
     void on_probe_refused(const std::string& host, std::uint16_t port);
     /// Fails the node and returns true if the cluster knows a later start of it than this one.
     bool stop_if_superseded(const cluster::FormationMessage& message);
-    // cluster_node_group.cc
+    // The metadata group.
     void make_membership();
     void write_blank_log(bool checkpoint);
     bool serve_membership();
     /// Tells the core.
     void hand_over(cluster::MembershipOutput& out);
     bool serve_proposals();
-    // cluster_node_operate.cc
+    // Operators' requests, and members that leave.
     void make_cleanup(bool lists_all, const discovery::Settings& settings);
     void serve_departures(cluster::FormationOutput& out);
     void mark_cluster(const cluster::ClusterMark& mark);

@@ -19,11 +19,7 @@ leveret_library(leveret_mqtt
         session/packet_identities.cc
         session/retained_reads.cc
         session/session.cc
-        session/session_connect.cc
-        session/session_end.cc
         session/session_queues.cc
-        session/session_queues_batches.cc
-        session/session_queues_open.cc
         session/stored_session.cc
         session/stored_will.cc
         session/subscriptions.cc

@@ -10,11 +10,9 @@ leveret_library(leveret_sqs CORE_HEADERS
         auth/access.cc
         auth/signature.cc
         endpoint.cc
-        endpoint_messages.cc
         handler.cc
         queues/deduplicator.cc
         queues/fifo_queue.cc
-        queues/fifo_window.cc
         queues/group_search.cc
         queues/lapsed_leases.cc
         queues/lease_book.cc

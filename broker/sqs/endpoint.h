@@ -77,7 +77,7 @@ private:
     template <class One>
     void dispatch(const Caller& caller, One& action, const Done& done);
 
-    // endpoint_messages.cc
+    // endpoint.cc has the actions on messages.
     void carry_out(const Caller& caller, SendMessages& action, const Done& done);
     void carry_out(const Caller& caller, ReceiveMessage& action, const Done& done);
     void carry_out(const Caller& caller, DeleteMessages& action, const Done& done);

@@ -12,8 +12,6 @@ leveret_library(leveret_stomp
         queue_headers.cc
         receipts.cc
         session.cc
-        session_login.cc
-        session_publish.cc
         subscriptions.cc
         transactions.cc
     LIBRARIES leveret_stomp_codec leveret_session OpenSSL::Crypto)

@@ -60,7 +60,7 @@ private:
         return is_open() && subscriptions_.skip(delivery);
     }
 
-    // session.cc
+    // Input, output, timers and the end of a connection.
     Milliseconds now() const { return context_.now.monotonic; }
     bool holds_input() const { return state_ > State::connecting && state_ < State::running; }
     bool is_open() const { return state_ > State::logging_in && state_ <= State::draining; }
@@ -83,7 +83,7 @@ private:
     void end(Milliseconds linger = {});
     void close_in_core();
 
-    // session_login.cc
+    // From CONNECT to CONNECTED.
     Done connect(const Frame& frame);
     std::optional<ByteView> connect_header(const Frame& frame, ByteView name) const;
     LoginRequest credentials_of(const Frame& frame) const;
@@ -91,7 +91,7 @@ private:
     void apply(const VhostOpened& opened);
     void refuse_login(Bytes detail, ByteView reason);
 
-    // session_publish.cc
+    // SEND, and the frames that may belong to a transaction.
     Done send(const Frame& frame);
     Checked<MessagePtr> build_message(const Frame& frame, const Destination& destination);
     Done open_reply_queue(ByteView temp_queue);

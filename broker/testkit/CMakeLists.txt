@@ -9,7 +9,6 @@ leveret_library(leveret_testkit COLD CORE_HEADERS
         event.cc
         event_filter.cc
         faults/fault_injector.cc
-        faults/fault_injector_triggers.cc
         faults/fault_rules.cc
         feature_gate.cc
         kit.cc
@@ -19,8 +18,6 @@ leveret_library(leveret_testkit COLD CORE_HEADERS
         queue_queries.cc
         record.cc
         recorder.cc
-        recorder_commands.cc
-        recorder_effects.cc
         request.cc
         settle.cc
         faults/sqs_faults.cc

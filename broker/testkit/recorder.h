@@ -1,8 +1,4 @@
 // Recorder turns what happens at one node into events, and keeps the state of its clients.
-//
-//   recorder.cc           what the core and the SQS endpoint report
-//   recorder_commands.cc  what clients send
-//   recorder_effects.cc   what clients get
 #pragma once
 
 #include "broker/core/context/core_observer.h"
@@ -123,7 +119,7 @@ private:
     /// Records a method that has succeeded.
     void add_method(const Place& place, const ClientChannel::Awaited& done);
 
-    // recorder_commands.cc
+    // The commands of clients.
     /// Marks the channel as closing. `by_client` is false if the client had no choice.
     void begin_close(Client& client, ClientChannel& channel, bool by_client);
     void add_client(broker::LaneIndex lane, const broker::Login& login);
@@ -141,7 +137,7 @@ private:
     void await(const Place& place, ClientChannel::Awaited method);
     void end_transaction(const Place& place, bool commits);
 
-    // recorder_effects.cc
+    // The effects that clients get.
     void give(const Place& place, const broker::Deliver& effect);
     void give(const Place& place, const broker::GotMessage& effect);
     void give(const Place& place, const broker::Confirm& effect);

@@ -11,7 +11,6 @@ leveret_library(leveret_cluster_node COLD
         listing_schedule.cc
         lost_members.cc
         membership.cc
-        membership_leave.cc
         node_state.cc
         peer_view.cc
         proposals.cc

@@ -28,7 +28,6 @@ leveret_library(leveret_raft
         log_store.cc
         message.cc
         raft_group.cc
-        raft_group_membership.cc
         raft_group_receive.cc
         raft_group_send.cc
     LIBRARIES leveret_storage)

@@ -184,7 +184,7 @@ private:
     Result<void> apply_one(const DeleteBinding& command);
     Result<void> apply_one(const PutDelayQueue& command);
 
-    // topology_definitions.cc
+    // Policies, topic permissions, limits and descriptions.
     Result<void> apply_one(const PutPolicy& command);
     Result<void> apply_one(const DeletePolicy& command);
     Result<void> apply_one(const PutLimits& command);

@@ -2,7 +2,7 @@
 //
 // It never requeues. A message that the destination refuses stays here, unacknowledged at the
 // source, and is published again after resume() or at the next destination. While the transfer
-// waits, the bodies of such messages are on disk (transfer_memory.cc).
+// waits, the bodies of such messages are on disk.
 #pragma once
 
 #include "broker/amqp_client/endpoint.h"

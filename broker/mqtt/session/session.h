@@ -71,7 +71,7 @@ private:
         return state_ == State::running && outbox_.skip(delivery);
     }
 
-    // session.cc
+    // Input, effects and timers.
     bool takes_packets() const {
         return (state_ == State::running || state_ == State::connecting) && !context_.is_busy &&
                !context_.failure && !looks_ahead();
@@ -119,7 +119,7 @@ private:
     void verify_after_pause();
     void check_keep_alive();
 
-    // session_end.cc
+    // The end of a connection, and its will.
     /// A connection that has replaced the stored will of an earlier one must publish its own.
     void accept_before_end();
     void report_failure();
@@ -128,7 +128,7 @@ private:
     void close_in_core();
     void on_closed_in_core(const SessionClosed& closed);
 
-    // session_connect.cc
+    // From CONNECT to CONNACK.
     void handle(const ConnectPacket& packet);
     bool accept_client_id(const ConnectPacket& packet);
     std::optional<LoginRequest> credentials_of(const ConnectPacket& packet);

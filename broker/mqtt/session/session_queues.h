@@ -80,14 +80,14 @@ private:
         std::vector<Bytes> keys;
     };
 
-    // session_queues_batches.cc
+    // Binding many filters at once.
     void add_to_batches(
         std::vector<BindingBatch>& batches, const amqp::QueueDeclare& queue, ByteView filter) const;
     /// Ignores all errors, because it only saves time or repairs.
     void bind_batches(std::vector<BindingBatch> batches, std::function<void()> done);
     void bind_change_in_batches();
 
-    // session_queues_open.cc
+    // The beginning and the end of a session.
     /// Chooses the epoch and the salt that the session's record has in a cluster.
     void prepare_record();
     /// Deletes the queues in turn, and ignores missing permissions.
@@ -108,7 +108,7 @@ private:
     /// Returns true if there is an error, which ends or postpones the opening.
     bool stops_opening(const amqp::AmqpError* error);
 
-    // session_queues.cc
+    // SUBSCRIBE and UNSUBSCRIBE.
     amqp::QueueDeclare shared_declaration(ByteView filter) const;
     amqp::QueueDeclare declaration(Bytes name, bool is_durable, std::uint32_t expiry_s) const;
     amqp::QueueDeclare own_declaration(ConsumerSlot slot) const;

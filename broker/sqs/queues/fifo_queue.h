@@ -81,7 +81,7 @@ private:
         broker::DeliveryIndex next_index = 0;
     };
 
-    // fifo_window.cc fetches messages from the core, and requeues them.
+    // These fetch messages from the core, and requeue them.
     broker::ConsumerSlot open_slot(SlotUse use);
     void end_slot(broker::ConsumerSlot number);
     void free_if_ended(broker::ConsumerSlot number);
@@ -107,7 +107,7 @@ private:
     broker::ConsumerSlot begin_taking() override { return open_slot(SlotUse::taking); }
     void end_taking(broker::ConsumerSlot number) override { end_slot(number); }
 
-    // fifo_queue.cc manages the groups and the clients that receive from them.
+    // These manage the groups and the clients that receive from them.
     void deliver_to_calls();
     /// Takes messages from the groups that have been free longest.
     std::vector<ReceivedMessage> take(const Receive& call);

@@ -1,8 +1,5 @@
 // FaultInjector stands between a node's lanes and its core. It applies the fault rules to AMQP
 // connections, and shows the recorder what passes.
-//
-//   fault_injector.cc           commands and effects that are dropped, changed or held back
-//   fault_injector_triggers.cc  which rule fires, and for whom
 #pragma once
 
 #include "broker/net/lanes/lane.h"
@@ -97,7 +94,7 @@ private:
     /// Runs `action` in a later turn, when the lane has sent what this one has produced.
     void later(broker::SessionId id, std::function<void(broker::ConnectionDriver&, Time)> action);
 
-    // fault_injector_triggers.cc
+    // Which rule fires, and for which client.
     /// These two set `target` if a rule fires.
     std::optional<Fault> fire(
         const broker::LaneCommand& command, broker::SessionId id, Target& target);
