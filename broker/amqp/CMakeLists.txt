@@ -2,7 +2,6 @@
 leveret_library(leveret_amqp
     SOURCES
         channel.cc
-        channel_table.cc
         confirm_tracker.cc
         connection.cc
         delivery_encoder.cc

@@ -131,7 +131,6 @@ add_executable(leveret
     process/background.cc
     process/access_findings.cc
     process/doctor.cc
-    process/doctor_definitions.cc
     process/hidden_arguments.cc
     process/inspect.cc
     process/kit_request.cc
@@ -142,7 +141,6 @@ add_executable(leveret
     process/rabbitmq_server.cc
     process/scratch_store.cc
     process/serve.cc
-    process/service_manager.cc
     process/test_command.cc
     process/verify_backup.cc)
 leveret_optional(leveret KIT "test_command|/kit_")

@@ -14,7 +14,6 @@ leveret_library(leveret_client
         local_session.cc
         network_host.cc
         operation.cc
-        pending_acks.cc
         publisher.cc
         requester.cc
         requests.cc

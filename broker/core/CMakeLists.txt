@@ -48,7 +48,6 @@ leveret_library(leveret_core CORE_HEADERS
         delivery/direct_replies.cc
         delivery/hidden_messages.cc
         delivery/leases.cc
-        delivery/message_ids.cc
         delivery/resent_publishes.cc
         delivery/paging.cc
         delivery/queue_limits.cc
@@ -65,7 +64,6 @@ leveret_library(leveret_core CORE_HEADERS
         methods/basic_methods.cc
         methods/logins.cc
         methods/moves.cc
-        methods/renewal.cc
         methods/session_methods.cc
         methods/table_writes.cc
         methods/transaction_buffer.cc
@@ -79,7 +77,6 @@ leveret_library(leveret_core CORE_HEADERS
         queue/cold_levels.cc
         queue/cold_messages.cc
         record/deduplication_record.cc
-        record/filter_ids.cc
         queue/delayed_messages.cc
         queue/duplicate_filter.cc
         queue/id_accounts.cc

@@ -15,7 +15,6 @@ leveret_library(leveret_links
         runtime/broker_identity.cc
         runtime/intake.cc
         runtime/link_access.cc
-        runtime/link_budget.cc
         runtime/link_progress.cc
         runtime/link_runner.cc
         runtime/link_status.cc
@@ -23,14 +22,11 @@ leveret_library(leveret_links
         runtime/parameter_reader.cc
         runtime/parking.cc
         runtime/queue_removal.cc
-        runtime/size_check.cc
         runtime/source_gate.cc
         shovel/own_queues.cc
-        shovel/queue_pointer.cc
         shovel/shovel.cc
         shovel/shovel_properties.cc
         shovel/shovel_settings.cc
-        shovel/stream_filter.cc
         shovel/stream_source.cc
     LIBRARIES leveret_amqp_client leveret_net Boost::json)
 if(NOT LEVERET_LINKS)

@@ -25,7 +25,6 @@ leveret_library(leveret_logins COLD
         oauth2/scopes.cc
         oauth2/signing_key.cc
         oauth2/token_checks.cc
-        record_decider.cc
         reply_cache.cc
         service_backend.cc
         setting_reader.cc

@@ -1,16 +1,58 @@
 #include "broker/logins/login_chain.h"
 
+#include "broker/auth/access.h"
 #include "broker/auth/permissions.h"
+#include "broker/auth/principal.h"
+#include "broker/core/context/permission_check.h"
 #include "broker/core/topology/topology.h"
 #include "broker/logins/compiled_logins.h"
 #include "broker/logins/oauth2/oauth2_backend.h"
-#include "broker/logins/record_decider.h"
 
 #include <fmt/format.h>
 
-namespace lvt::broker {
+#include <vector>
 
+namespace lvt::broker {
 namespace {
+
+/// RecordDecider looks up the permissions of a user's record in the topology.
+class RecordDecider final : public AccessDecider {
+public:
+    RecordDecider(const Topology& topology, Bytes user)
+        : topology_(topology), record_{std::move(user)} {}
+
+    std::optional<AccessAnswer> known(const AccessQuestion& question) const override {
+        const Rights& rights = topology_.rights_of(record_);
+        const VirtualHost* const vhost = topology_.find_vhost(question.vhost);
+        if (!vhost || !rights.opens(question.vhost)) return AccessAnswer{false};
+        if (question.kind == AccessQuestion::Kind::vhost) return AccessAnswer{true};
+        if (question.kind != AccessQuestion::Kind::topic)
+            return AccessAnswer{
+                has_right(topology_, record_, *vhost, question.right, question.name)};
+        return AccessAnswer{has_topic_right(
+            rights,
+            question.vhost,
+            question.right,
+            question.name,
+            question.routing_key,
+            question.client_id)};
+    }
+
+private:
+    const Topology& topology_;
+    const Principal record_;
+};
+
+/// Returns the principal's own tags, or else those of its record.
+std::vector<Bytes> recorded_tags(const Topology& topology, const Principal& principal) {
+    return topology.rights_of(principal).tags;
+}
+
+/// Returns a decider that follows the record's current permissions. A principal needs it if it has
+/// tags that the record lacks.
+std::shared_ptr<AccessDecider> make_record_decider(const Topology& topology, Bytes user) {
+    return std::make_shared<RecordDecider>(topology, std::move(user));
+}
 
 constexpr ByteView kInternalBackend = "internal";
 constexpr ByteView kTokenBackend = "oauth2";

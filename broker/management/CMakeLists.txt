@@ -21,7 +21,6 @@ leveret_library(leveret_management COLD CORE_HEADERS
         controllers/health_controller.cc
         api/http_login.cc
         views/definition_rows.cc
-        views/deprecated_report.cc
         views/leader_balance.cc
         controllers/link_controller.cc
         views/link_rows.cc

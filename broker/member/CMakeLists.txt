@@ -18,6 +18,5 @@ leveret_library(leveret_member COLD CORE_HEADERS
         replica_guard.cc
         shard_founding.cc
         shard_handover.cc
-        skew_watch.cc
         stop_check.cc
     LIBRARIES leveret_ctl leveret_discovery leveret_node)

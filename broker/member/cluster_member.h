@@ -10,13 +10,45 @@
 #include "broker/member/member_replacement.h"
 #include "broker/member/replica_guard.h"
 #include "broker/member/shard_founding.h"
-#include "broker/member/skew_watch.h"
+#include "broker/net/io/event_loop.h"
 #include "broker/node/node_parts.h"
+#include "protocol/base/clock.h"
+#include "protocol/base/log_sink.h"
 
 #include <atomic>
+#include <functional>
 #include <map>
+#include <string>
 
 namespace lvt::broker {
+
+/// SkewWatch warns when the system clock of another member differs from this node's. A new leader
+/// judges the age of replicated messages by its own clock, so a skew changes their TTLs.
+/// It runs on the loop's thread.
+class SkewWatch {
+public:
+    /// The system clock that each other running member last reported, by the member's name.
+    using Readings = std::map<std::string, Milliseconds>;
+
+    /// `loop`, `clock` and `log` must outlive it, and the loop must stop before it is destroyed.
+    SkewWatch(EventLoop& loop, const Clock& clock, LogSink& log, std::function<Readings()> read);
+
+private:
+    struct Member {
+        Milliseconds reading{0};
+        /// The number of consecutive readings that were outside the tolerance.
+        int skewed = 0;
+    };
+
+    void check();
+    void compare(const std::string& name, Member& member, Milliseconds skew);
+
+    const Clock& clock_;
+    LogSink& log_;
+    std::function<Readings()> read_;
+    std::map<std::string, Member> members_;
+    LoopTimer timer_;
+};
 
 /// While the core's thread runs, only that thread may call it, except where noted.
 class ClusterMember {

@@ -33,5 +33,4 @@ leveret_library(leveret_mqtt
         node/service_parts.cc
         node/table_client.cc
         node/will_rights.cc
-        node/will_successors.cc
     LIBRARIES leveret_mqtt_codec leveret_session Boost::json OpenSSL::Crypto)

@@ -5,9 +5,9 @@
 #include "broker/net/accept/handshake_thread.h"
 #include "broker/net/accept/listener.h"
 #include "broker/net/lanes/lane.h"
-#include "broker/node/filtered_log.h"
 #include "broker/node/node_parts.h"
 #include "broker/session/body_credit.h"
+#include "protocol/base/log_sink.h"
 
 #include <atomic>
 #include <functional>
@@ -15,10 +15,29 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <vector>
 
 namespace lvt::broker {
+
+/// FilteredLog gives one category of log lines a level of its own.
+class FilteredLog final : public LogSink {
+public:
+    /// Passes the lines from the level `least` upwards to `next`. Without a level, it passes none.
+    FilteredLog(LogSink& next, std::optional<LogLevel> least) : next_(next), least_(least) {}
+
+    void write(LogLevel level, std::string_view line) override {
+        if (passes(level)) next_.write(level, line);
+    }
+    bool enabled(LogLevel level) const override { return passes(level) && next_.enabled(level); }
+
+private:
+    bool passes(LogLevel level) const { return least_ && level >= *least_; }
+
+    LogSink& next_;
+    std::optional<LogLevel> least_;
+};
 
 /// What a node reports about one of its listeners.
 struct PortDescription {

@@ -10,7 +10,6 @@ leveret_library(leveret_stomp
         destination.cc
         message_headers.cc
         queue_headers.cc
-        receipts.cc
         session.cc
         subscriptions.cc
         transactions.cc

@@ -10,7 +10,7 @@ from house_rules import files_below
 ROOT = Path(__file__).resolve().parents[2]
 # Lower a number when you remove a dependency. The test kit observes SQS's requests and leases,
 # the core enforces the attributes of its queues, and the doctor checks its logins.
-COUNTS = {"mqtt": 5, "stomp": 3, "sqs": 24}
+COUNTS = {"mqtt": 5, "stomp": 3, "sqs": 22}
 # Strings and includes count as code, so a comment marker inside a string is skipped with it.
 STRING_OR_COMMENT = re.compile(r'("(?:\\.|[^"\\\n])*")|//[^\n]*')
 

@@ -5,14 +5,25 @@
 #include "broker/core/api/tables.h"
 #include "broker/core/context/core_context.h"
 #include "broker/core/context/session_state.h"
-#include "broker/core/delivery/message_refusal.h"
 #include "broker/core/delivery/resent_publishes.h"
+#include "broker/core/queue/queue.h"
 
 #include <algorithm>
 #include <span>
 #include <vector>
 
 namespace lvt::broker {
+
+/// RefusingQueues: asks whether a full queue rejects a message (x-overflow=reject-publish).
+class RefusingQueues {
+public:
+    /// Returns true if the queue is full and no consumer takes the message at once. The queue may
+    /// deliver, expire or dead-letter other messages first.
+    virtual bool refuses(Queue& queue, const Message& message) = 0;
+
+protected:
+    ~RefusingQueues() = default;
+};
 
 enum class Origin : std::uint8_t {
     publisher,

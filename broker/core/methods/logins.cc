@@ -1,13 +1,36 @@
 #include "broker/core/methods/logins.h"
 
+#include "broker/auth/principal.h"
 #include "broker/core/context/access_waits.h"
+#include "broker/core/context/core_context.h"
 #include "broker/core/context/session_events.h"
-#include "broker/core/methods/renewal.h"
+#include "broker/core/context/session_state.h"
 #include "broker/core/methods/revocations.h"
+#include "protocol/base/bytes.h"
+#include "protocol/base/log_text.h"
+
+#include <fmt/format.h>
 
 #include <utility>
 
 namespace lvt::broker {
+namespace {
+
+/// Checks the result of connection.update-secret for an open connection.
+/// Returns why the session cannot continue with this result, or an empty string.
+Bytes renewal_refusal(
+    const CoreContext& core, const SessionState& session, const LoginResult& result) {
+    if (!result.principal) return result.refusal.empty() ? "invalid credentials" : result.refusal;
+    if (result.principal->user != session.user)
+        return fmt::format("the new secret is that of user '{}'", log_text(result.principal->user));
+    // A backend that decides the permissions has opened the virtual host, and not the token.
+    if (!result.principal->decider &&
+        !core.topology.rights_of(*result.principal).opens(session.vhost->name()))
+        return fmt::format("the new secret gives no access to vhost '{}'", session.vhost->name());
+    return {};
+}
+
+}  // namespace
 
 void Logins::perform(LaneIndex lane, Login& command) {
     LoginRequest& request = *command.request;

@@ -1,18 +1,62 @@
 #include "broker/links/runtime/link_supervisor.h"
 
+#include "broker/core/core.h"
 #include "broker/core/definitions/link_records.h"
+#include "broker/core/queue/memory_share.h"
 #include "broker/core/topology/topology.h"
-#include "broker/links/runtime/link_budget.h"
+#include "broker/links/runtime/link.h"
 #include "broker/links/runtime/link_runner.h"
 #include "broker/net/lanes/core_thread.h"
 #include "protocol/base/parse_number.h"
 
 #include <algorithm>
 #include <future>
+#include <map>
 
 namespace lvt::broker {
-
 namespace {
+
+/// LinkBudget charges the links that no definition pays for to the memory that cannot be paged out.
+/// Only the core's thread may use it. The core must outlive it.
+class LinkBudget {
+public:
+    explicit LinkBudget(Core& core) : core_(core) {}
+
+    /// Charges the links that this node should run, and releases all others. A link keeps its
+    /// charge, so a new one never displaces one that runs.
+    void charge(const std::vector<const LinkPlan*>& plans);
+    /// Returns whether the last charge() found no room for the link.
+    bool is_refused(const LinkId& id) const { return refused_.contains(id); }
+
+private:
+    Core& core_;
+    std::map<LinkId, MemoryShare> shares_;
+    std::set<LinkId> refused_;
+};
+
+void LinkBudget::charge(const std::vector<const LinkPlan*>& plans) {
+    std::map<LinkId, MemoryShare> kept;
+    std::uint64_t total = 0;
+    for (const LinkPlan* const plan : plans) {
+        auto share = shares_.extract(plan->id);
+        if (!share) continue;
+        total += share.mapped().bytes();
+        kept.insert(std::move(share));
+    }
+    shares_ = std::move(kept);
+    refused_.clear();
+    for (const LinkPlan* const plan : plans) {
+        if (plan->unpaid_bytes == 0 || shares_.contains(plan->id)) continue;
+        // Links leave a third of the room free, for their own connections and for clients.
+        MemoryShare share;
+        if (core_.reserve_memory(share, plan->unpaid_bytes, total / 2)) {
+            total += share.bytes();
+            shares_.emplace(plan->id, std::move(share));
+        } else {
+            refused_.insert(plan->id);
+        }
+    }
+}
 
 constexpr Milliseconds kPlanInterval{100};
 constexpr Milliseconds kSaveInterval{1000};

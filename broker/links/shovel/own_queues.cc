@@ -1,10 +1,11 @@
 #include "broker/links/shovel/own_queues.h"
 
 #include "broker/core/api/link_queues.h"
+#include "broker/core/matching/consistent_hash.h"
 #include "broker/core/topology/queue_arguments.h"
 #include "broker/core/topology/topology.h"
+#include "broker/links/runtime/link.h"
 #include "broker/links/runtime/queue_removal.h"
-#include "broker/links/shovel/queue_pointer.h"
 #include "broker/links/shovel/shovel_properties.h"
 
 #include <fmt/format.h>
@@ -12,8 +13,50 @@
 #include <algorithm>
 
 namespace lvt::broker {
-
 namespace {
+
+// A queue pointer lets a broker that has lost its data find the queue of its shovel again.
+//
+// The source names that queue, because policies and permissions treat the prefix `amq.` specially,
+// and no client may choose it. The pointer is an internal exchange with a name that the broker can
+// derive, and its argument alternate-exchange holds the queue's name. It stores no message, and it
+// is bound to the queue and auto-delete, so it ends with the queue.
+//
+// AMQP has no method that reads an argument. But a declaration with another value fails, and the
+// error names the current one. So one method either creates the pointer or reads it.
+
+/// The result must stay the same in later versions. It depends on the binding and the queue's arguments,
+/// because a broker without data could not correct earlier ones. It is short, because an error has 255 bytes.
+/// Returns an empty string if the shovel must have no pointer. `broker` is BrokerIdentity::text.
+Bytes queue_pointer_name(
+    const Bytes& broker, const LinkId& shovel, const Bytes& exchange, const Bytes& key,
+    const amqp::Table& arguments) {
+    // A client could point at a queue of its own first, and read the events without the tag.
+    if (exchange == kEventExchange || broker.empty()) return {};
+    Bytes identity;
+    for (const Bytes& part :
+         {broker, shovel.vhost, shovel.name, exchange, key, Bytes(arguments.bytes())})
+        identity += fmt::format("{}:{}", part.size(), part);
+    return fmt::format("{}{:016x}", kShovelPointerPrefix, hash_of(identity));
+}
+
+amqp::ExchangeDeclare queue_pointer(const Bytes& name, const Bytes& shovel, const Bytes& queue) {
+    amqp::ExchangeDeclare method{
+        .exchange = name, .type = "fanout", .durable = true, .auto_delete = true, .internal = true};
+    method.arguments.add_string("alternate-exchange", queue)
+        .add_string(kShovelNameArgument, shovel);
+    return method;
+}
+
+/// Returns the queue's name from the error of such a declaration, if it has one.
+std::optional<Bytes> queue_pointed_at(const EndpointError& error) {
+    constexpr ByteView kBeforeName = "but current is '";
+    const std::size_t at = error.text.rfind(kBeforeName);
+    if (error.code != 406 || at == Bytes::npos) return std::nullopt;
+    const ByteView quoted = ByteView(error.text).substr(at + kBeforeName.size());
+    if (!quoted.starts_with(kShovelQueuePrefix) || !quoted.ends_with('\'')) return std::nullopt;
+    return Bytes(quoted.substr(0, quoted.size() - 1));
+}
 
 /// A shovel remembers its queues at this many sources.
 constexpr std::size_t kOwnQueuesMax = 16;

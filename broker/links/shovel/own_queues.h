@@ -1,7 +1,7 @@
 // OwnQueues manages the queue in which a shovel collects the messages of its src-exchange.
 //
 // The source names the queue, and the name is stored before the queue is bound, so that no crash
-// strands a message. A broker without a stored name follows its pointer (see queue_pointer.h).
+// strands a message. A broker without a stored name follows its pointer (see own_queues.cc).
 #pragma once
 
 #include "broker/links/runtime/link.h"

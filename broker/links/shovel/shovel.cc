@@ -1,5 +1,6 @@
 #include "broker/links/shovel/shovel.h"
 
+#include "broker/amqp_client/endpoint.h"
 #include "broker/core/api/nested_json.h"
 #include "broker/core/core.h"
 #include "broker/core/definitions/link_records.h"
@@ -10,19 +11,59 @@
 #include "broker/links/shovel/own_queues.h"
 #include "broker/links/shovel/shovel_properties.h"
 #include "broker/links/shovel/shovel_settings.h"
-#include "broker/links/shovel/stream_filter.h"
 #include "broker/links/shovel/stream_source.h"
 #include "broker/links/transfer/carried_message.h"
+#include "protocol/amqp/properties.h"
 #include "protocol/base/text.h"
 #include "storage/crc32c.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <optional>
+#include <set>
 
 namespace lvt::broker {
-
 namespace {
+
+/// StreamFilter applies a consumer's x-stream-filter in the shovel instead of at the source.
+///
+/// A shovel that ends at a stream's last message needs that, because the source would not deliver
+/// the message if it does not match.
+class StreamFilter {
+public:
+    /// Removes the filter from a consumer's arguments. Returns nothing if they have no valid one.
+    static std::optional<StreamFilter> take_from(amqp::Table& arguments);
+
+    bool matches(const CarriedMessage& message) const;
+
+private:
+    std::set<Bytes, std::less<>> values_;
+    bool matches_unfiltered_ = false;
+};
+
+std::optional<StreamFilter> StreamFilter::take_from(amqp::Table& arguments) {
+    constexpr ByteView kFilter = "x-stream-filter";
+    constexpr ByteView kUnfiltered = "x-stream-match-unfiltered";
+    const auto given = arguments.find(kFilter);
+    if (!given || (!given->string() && !given->array())) return std::nullopt;
+    StreamFilter filter;
+    const auto add = [&](const amqp::FieldValue& value) {
+        if (const auto text = value.string()) filter.values_.emplace(*text);
+    };
+    add(*given);
+    amqp::ArrayView(given->array().value_or("")).for_each(add);
+    const auto unfiltered = arguments.find(kUnfiltered);
+    filter.matches_unfiltered_ = unfiltered && unfiltered->boolean().value_or(false);
+    arguments = without_field(without_field(arguments.view(), kFilter).view(), kUnfiltered);
+    return filter;
+}
+
+bool StreamFilter::matches(const CarriedMessage& message) const {
+    const amqp::TableView headers(amqp::Properties(message.properties).headers().value_or(""));
+    const auto value = headers.find("x-stream-filter-value").value_or(amqp::FieldValue{}).string();
+    return value ? values_.contains(*value) : matches_unfiltered_;
+}
 
 constexpr Milliseconds kRebindDelayMin{1000};
 constexpr Milliseconds kRebindDelayMax{5000};
