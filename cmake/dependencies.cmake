@@ -93,7 +93,7 @@ leveret_package(OpenSSL 3.0 3 libssl-dev)
 
 leveret_find(ROCKSDB rocksdb/version.h rocksdb ROCKSDB_MAJOR ROCKSDB_MINOR ROCKSDB_PATCH)
 leveret_need(RocksDB "${ROCKSDB_VERSION}" 7.8 11 librocksdb-dev)
-# This version has no means to delete a damaged table of level 0 (see storage/table_repair.cc).
+# This version has no means to delete a damaged table of level 0 (see storage/rocksdb/table_repair.cc).
 if(ROCKSDB_VERSION MATCHES "^10[.]0[.]")
     string(APPEND leveret_unmet "\n  RocksDB 10.0 is not supported, but 9.x and 10.1 are")
 endif()

@@ -1,56 +1,56 @@
 # Everything but RocksDB: what an in-memory broker and a simulation need.
 leveret_library(leveret_storage
     SOURCES
-        ballast.cc
-        block_file.cc
-        chunk.cc
-        commit_outline.cc
         crc32c.cc
         descriptors.cc
         durable_file.cc
-        end_mark.cc
-        journal.cc
-        journal_index.cc
-        journal_reader.cc
-        large_commits.cc
         live_index.cc
-        memory_store.cc
-        outline_feed.cc
         owned_entries.cc
         posix_fs.cc
         record.cc
-        scratch.cc
-        segment.cc
-        segment_log.cc
-        segment_log_open.cc
-        segment_log_read.cc
-        segment_log_repair.cc
-        state_codec.cc
         store_options.cc
+        journal/block_file.cc
+        journal/commit_outline.cc
+        journal/end_mark.cc
+        journal/journal.cc
+        journal/journal_index.cc
+        journal/journal_reader.cc
+        journal/outline_feed.cc
+        journal/segment.cc
+        journal/segment_log.cc
+        journal/segment_log_open.cc
+        journal/segment_log_read.cc
+        journal/segment_log_repair.cc
+        rocksdb/chunk.cc
+        rocksdb/state_codec.cc
+        scratch/scratch.cc
+        store/ballast.cc
+        store/large_commits.cc
+        store/memory_store.cc
     LIBRARIES leveret_protocol Threads::Threads)
 
 leveret_library(leveret_rocks_store
     SOURCES
-        chunk_db.cc
-        cold_reader.cc
-        cold_store.cc
-        compression_choice.cc
-        disk_ledger.cc
-        process_exit.cc
-        live_filter.cc
-        patient_files.cc
-        reclaimer.cc
-        retirement.cc
-        retirer.cc
-        rocks_store.cc
-        store_checker.cc
-        store_context.cc
-        store_copier.cc
-        store_copy.cc
-        store_reader.cc
-        table_check.cc
-        table_repair.cc
-        table_sweeper.cc
+        rocksdb/chunk_db.cc
+        rocksdb/compression_choice.cc
+        rocksdb/live_filter.cc
+        rocksdb/patient_files.cc
+        rocksdb/process_exit.cc
+        rocksdb/table_check.cc
+        rocksdb/table_repair.cc
+        rocksdb/table_sweeper.cc
+        store/cold_reader.cc
+        store/cold_store.cc
+        store/disk_ledger.cc
+        store/reclaimer.cc
+        store/retirement.cc
+        store/retirer.cc
+        store/rocks_store.cc
+        store/store_checker.cc
+        store/store_context.cc
+        store/store_copier.cc
+        store/store_copy.cc
+        store/store_reader.cc
     LIBRARIES leveret_storage)
 target_include_directories(leveret_rocks_store SYSTEM PRIVATE ${ROCKSDB_INCLUDE_DIR})
 target_link_libraries(leveret_rocks_store PRIVATE ${ROCKSDB_LIBRARY})

@@ -4,6 +4,8 @@
 #include "protocol/base/clock.h"
 #include "storage/fs.h"
 
+#include <algorithm>
+
 namespace lvt::storage {
 
 /// With this file in the data directory, a start repairs tables that keep RocksDB from opening.
@@ -11,6 +13,15 @@ inline constexpr const char* kTableLossPermission = "without-damaged-tables";
 
 /// An idle store keeps one segment and its ballast, which together must stay small.
 inline constexpr std::uint64_t kSegmentBytesMax = std::uint64_t{32} << 20;
+
+/// A table that RocksDB flushes has at most about this size.
+inline constexpr std::uint64_t kFlushedTableBytes = 16 << 20;
+/// Returns how many tables of a key space may stay as they were flushed. A read opens all of them.
+constexpr std::size_t level0_tables_max(int open_tables_max) {
+    constexpr std::size_t kMax = 256;
+    return open_tables_max == 0 ? kMax
+                                : std::min(kMax, static_cast<std::size_t>(open_tables_max) / 2);
+}
 
 struct StoreOptions {
     Path dir;

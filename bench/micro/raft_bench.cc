@@ -1,6 +1,6 @@
 // What agreement costs beside the disk (wall and CPU), and one node with its journal on the disk of TMPDIR or /tmp.
 #include "cluster/raft/raft_group.h"
-#include "storage/journal.h"
+#include "storage/journal/journal.h"
 #include "storage/posix_fs.h"
 #include "storage/record.h"
 

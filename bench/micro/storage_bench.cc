@@ -2,7 +2,7 @@
 //
 // The argument is the number of messages a commit. Wall times depend on the disk of the moment: compare rows of one run only.
 #include "storage/crc32c.h"
-#include "storage/journal.h"
+#include "storage/journal/journal.h"
 #include "storage/posix_fs.h"
 #include "storage/record.h"
 

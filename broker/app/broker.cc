@@ -7,7 +7,7 @@
 #include "broker/config/load/load_config.h"
 #include "leveret/client.h"
 #include "storage/descriptors.h"
-#include "storage/process_exit.h"
+#include "storage/rocksdb/process_exit.h"
 
 #include <algorithm>
 #include <condition_variable>

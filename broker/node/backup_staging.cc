@@ -1,11 +1,11 @@
 #include "broker/node/backup_staging.h"
 
 #include "broker/node/store_salvage.h"
-#include "storage/end_mark.h"
+#include "storage/journal/end_mark.h"
 #include "storage/owned_entries.h"
 #include "storage/posix_fs.h"
-#include "storage/store_copy.h"
-#include "storage/table_check.h"
+#include "storage/rocksdb/table_check.h"
+#include "storage/store/store_copy.h"
 
 #include <fmt/format.h>
 

@@ -1,7 +1,7 @@
 #include "broker/node/durable_storage.h"
 
 #include "storage/posix_fs.h"
-#include "storage/rocks_store.h"
+#include "storage/store/rocks_store.h"
 
 namespace lvt::broker {
 

@@ -1,6 +1,6 @@
 #include "broker/node/node_memory.h"
 
-#include "storage/memory_store.h"
+#include "storage/store/memory_store.h"
 
 #include <atomic>
 #include <utility>

@@ -10,7 +10,7 @@
 #include "broker/node/standalone.h"
 #include "broker/node/store_salvage.h"
 #include "storage/posix_fs.h"
-#include "storage/store_copy.h"
+#include "storage/store/store_copy.h"
 
 namespace lvt::broker {
 namespace {

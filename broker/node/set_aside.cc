@@ -132,7 +132,7 @@ Result<void> set_aside(
     if (data.has_error()) return data.error();
     for (const std::string& name : *data)
         LVT_TRY(move_if_present(files, data_dir / name, target / name));
-    // With this mark a single broker opens the directory like a backup (storage/store_copy.h).
+    // With this mark a single broker opens the directory like a backup (storage/store/store_copy.h).
     const std::string all_commits = fmt::format("{}\n", std::numeric_limits<std::uint64_t>::max());
     LVT_TRY(storage::store_file(files, target / "copied", all_commits));
     // The identity moves last: until then, set_aside_if_due() recognises an interrupted move.

@@ -12,7 +12,7 @@
 #include "cluster/node/membership.h"
 #include "cluster/node/state_file.h"
 #include "storage/posix_fs.h"
-#include "storage/store_copy.h"
+#include "storage/store/store_copy.h"
 
 #include <fmt/format.h>
 

@@ -3,9 +3,9 @@
 #include "broker/config/host/data_dir.h"
 #include "broker/node/durable_storage.h"
 #include "cluster/raft/log_record.h"
+#include "storage/journal/segment_log.h"
 #include "storage/posix_fs.h"
-#include "storage/segment_log.h"
-#include "storage/store_copy.h"
+#include "storage/store/store_copy.h"
 
 #include <algorithm>
 #include <atomic>

@@ -1,7 +1,7 @@
 // A journal whose only segment holds arbitrary bytes, one that continues a good one, and one of several that may lose what it cannot read:
 // it opens or is refused, and what it replays can be replayed again.
 #include "protocol/base/assert.h"
-#include "storage/segment_log.h"
+#include "storage/journal/segment_log.h"
 #include "tests/storage/faulty_fs.h"
 
 namespace {

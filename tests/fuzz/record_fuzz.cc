@@ -1,9 +1,9 @@
 // A commit's payload from arbitrary bytes: walked to its end without a read beyond it; what is read is within the payload.
 #include "protocol/base/assert.h"
-#include "storage/chunk.h"
-#include "storage/commit_outline.h"
+#include "storage/journal/commit_outline.h"
 #include "storage/record.h"
-#include "storage/state_codec.h"
+#include "storage/rocksdb/chunk.h"
+#include "storage/rocksdb/state_codec.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const unsigned char* data, std::size_t size) {
     using namespace lvt::storage;

@@ -1,6 +1,6 @@
-#include "storage/block_file.h"
+#include "storage/journal/block_file.h"
 
-#include "storage/cache_choice.h"
+#include "storage/journal/cache_choice.h"
 #include "storage/posix_fs.h"
 
 #include <gtest/gtest.h>

@@ -1,8 +1,8 @@
 // ChunkDb on a disk that is full at the worst moments.
 
-#include "storage/chunk_db.h"
+#include "storage/rocksdb/chunk_db.h"
 
-#include "storage/cold_reader.h"
+#include "storage/store/cold_reader.h"
 #include "tests/storage/faulty_fs.h"
 #include "tests/storage/rocks_files.h"
 

@@ -1,4 +1,4 @@
-#include "storage/journal_index.h"
+#include "storage/journal/journal_index.h"
 
 #include <gtest/gtest.h>
 

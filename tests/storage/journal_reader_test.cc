@@ -1,9 +1,9 @@
 // Tests what reads from the journal return, and how many bytes they take from the disk.
-#include "storage/journal_reader.h"
+#include "storage/journal/journal_reader.h"
 
 #include "protocol/base/random.h"
-#include "storage/outline_feed.h"
-#include "storage/segment_log.h"
+#include "storage/journal/outline_feed.h"
+#include "storage/journal/segment_log.h"
 #include "tests/storage/faulty_fs.h"
 
 #include <gtest/gtest.h>

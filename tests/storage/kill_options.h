@@ -1,7 +1,7 @@
 // What the killed writer and the test that looks at its files have to agree on.
 #pragma once
 
-#include "storage/rocks_store.h"
+#include "storage/store/rocks_store.h"
 #include "tests/storage/store_model.h"
 
 namespace lvt::storage {

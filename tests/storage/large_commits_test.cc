@@ -1,4 +1,4 @@
-#include "storage/large_commits.h"
+#include "storage/store/large_commits.h"
 
 #include <gtest/gtest.h>
 

@@ -1,4 +1,4 @@
-#include "storage/memory_store.h"
+#include "storage/store/memory_store.h"
 
 #include "tests/storage/seeds.h"
 #include "tests/storage/store_model.h"

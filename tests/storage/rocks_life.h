@@ -1,7 +1,7 @@
 // A StoreModel on a RocksStore, its events brought to the test's thread.
 #pragma once
 
-#include "storage/rocks_store.h"
+#include "storage/store/rocks_store.h"
 #include "tests/storage/store_model.h"
 
 #include <condition_variable>

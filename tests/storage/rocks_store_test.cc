@@ -1,4 +1,4 @@
-#include "storage/rocks_store.h"
+#include "storage/store/rocks_store.h"
 
 #include "storage/posix_fs.h"
 #include "tests/storage/faulty_fs.h"

@@ -1,4 +1,4 @@
-#include "storage/scratch.h"
+#include "storage/scratch/scratch.h"
 
 #include "tests/storage/faulty_fs.h"
 

@@ -4,7 +4,7 @@
 // LEVERET_SEED=n LEVERET_SEEDS=1 plays one of them again; LEVERET_SEEDS=10000 is a soak.
 
 #include "protocol/base/random.h"
-#include "storage/segment_log.h"
+#include "storage/journal/segment_log.h"
 #include "tests/storage/faulty_fs.h"
 #include "tests/storage/seeds.h"
 

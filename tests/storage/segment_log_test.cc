@@ -1,4 +1,4 @@
-#include "storage/segment_log.h"
+#include "storage/journal/segment_log.h"
 
 #include "protocol/base/byte_reader.h"
 #include "protocol/base/random.h"

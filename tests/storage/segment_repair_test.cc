@@ -1,7 +1,7 @@
 // A journal with damage: what a start says would be lost, that it goes on without that where it may, and keeps the rest.
 
+#include "storage/journal/segment_log.h"
 #include "storage/record.h"
-#include "storage/segment_log.h"
 #include "tests/storage/faulty_fs.h"
 
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-#include "storage/state_codec.h"
+#include "storage/rocksdb/state_codec.h"
 
 #include <gtest/gtest.h>
 

@@ -1,7 +1,7 @@
 // A store with one damaged file either refuses to start, reports the damage, or has everything.
-#include "storage/chunk.h"
 #include "storage/posix_fs.h"
-#include "storage/table_check.h"
+#include "storage/rocksdb/chunk.h"
+#include "storage/rocksdb/table_check.h"
 #include "tests/storage/rocks_life.h"
 #include "tests/storage/seeds.h"
 

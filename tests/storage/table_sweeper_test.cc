@@ -1,8 +1,8 @@
 // ChunkDb::sweep() frees what is dead, and leaves live tables alone.
 
 #include "protocol/base/random.h"
-#include "storage/chunk.h"
-#include "storage/chunk_db.h"
+#include "storage/rocksdb/chunk.h"
+#include "storage/rocksdb/chunk_db.h"
 #include "tests/storage/faulty_fs.h"
 #include "tests/storage/rocks_files.h"
 

@@ -66,7 +66,7 @@ BANNED = [
     ("the wall clock", re.compile(r"\bsystem_clock::now\b"), ("protocol/base/system_clock.cc",)),
     ("the steady clock", re.compile(r"\bsteady_clock::now\b"),
      # The reclaimer paces itself by how long its own work took; nothing that it decides depends on it.
-     ("protocol/base/system_clock.cc", "storage/reclaimer.cc", "broker/amqp_client/",
+     ("protocol/base/system_clock.cc", "storage/store/reclaimer.cc", "broker/amqp_client/",
       "broker/bench/", "bench/", "tests/")),
     ("C's randomness", re.compile(r"(?<![\w.>])s?rand\s*\("), ()),
     ("the system's randomness", re.compile(r"\brandom_device\b"),
@@ -81,7 +81,7 @@ BANNED = [
     # Boost.Asio runs every event loop.
     ("a reactor's system call", re.compile(r"\b(epoll_|eventfd|timerfd|signalfd)"), ("bench/", "tests/")),
     ("an exit", re.compile(r"(?<![\w.>])(std::)?(abort|exit|_exit|quick_exit)\s*\("),
-     ("broker/app/process/main.cc", "storage/process_exit.cc", "tests/", "bench/")),
+     ("broker/app/process/main.cc", "storage/rocksdb/process_exit.cc", "tests/", "bench/")),
 ]
 
 # The web page asks nobody but its own broker. The address of SVG is a name, nothing is fetched from it.

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Checks the layers inside the broker's large folders. Prints one line per violation.
+"""Checks the layers inside the large folders. Prints one line per violation.
 
     python3 tests/tidy/layers.py [ROOT]
 
@@ -17,6 +17,7 @@ from house_rules import files_below, without_comments_and_strings
 
 # The lowest layer comes first. "." stands for the files of the folder itself.
 LAYERS = {
+    "storage": ". journal scratch rocksdb store",
     "broker/core": "message api record queue matching topology commit peer context pages delivery "
                    "stream replication remote definitions methods failover admin .",
     "broker/app": "routes services . test_broker library process",
@@ -29,7 +30,7 @@ LAYERS = {
 FOLDER_FILES_MAX = 44
 
 # A lower layer defines each of these interfaces, and a higher one implements it.
-CALLBACKS = {"LaneListener", "Link", "ListedConnection",
+CALLBACKS = {"DurableStore", "File", "LaneListener", "Link", "ListedConnection",
              "MessageMover", "PeerListener", "QueueListener", "SessionListener", "ShardListener",
              "ShardLog", "SocketEvents", "WaiterListener"}
 # A lower layer holds pointers to these classes, and never follows them.
@@ -45,20 +46,20 @@ NESTED = re.compile(r"^(?:class|struct) (\w+)::\w+ [^;{]*\{", re.M)
 
 
 def module_of(path):
-    return "/".join(path.split("/")[:2])
+    return "/".join(path.split("/")[:2 if path.startswith("broker/") else 1])
 
 
 def rank_of(path):
     """Returns the position of the file's layer, or None if the table does not have it."""
     layers = LAYERS[module_of(path)].split()
-    layer = "/".join(path.split("/")[2:-1]) or "."
+    layer = path.rpartition("/")[0][len(module_of(path)) + 1:] or "."
     return layers.index(layer) if layer in layers else None
 
 
 class Tree:
     def __init__(self, root):
         self.paths = [path for path in files_below(root, (".h", ".cc"))
-                      if path.startswith("broker/")]
+                      if path.startswith(("broker/", "storage/"))]
         self.texts = {path: (root / path).read_text() for path in self.paths}
         self.includes = {path: [one for one in INCLUDE.findall(text) if one in self.texts]
                          for path, text in self.texts.items()}

@@ -10,7 +10,7 @@
 #include "storage/durable_file.h"
 #include "storage/owned_entries.h"
 #include "storage/posix_fs.h"
-#include "storage/store_copy.h"
+#include "storage/store/store_copy.h"
 
 #include <boost/json/serialize.hpp>
 

@@ -2,7 +2,7 @@
 
 #include "broker/core/commit/queue_log.h"
 #include "broker/core/message/message_record.h"
-#include "storage/large_commits.h"
+#include "storage/store/large_commits.h"
 
 #include <algorithm>
 

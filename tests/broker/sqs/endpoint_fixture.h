@@ -7,7 +7,7 @@
 #include "broker/sqs/endpoint.h"
 #include "protocol/base/log_sink.h"
 #include "protocol/base/random.h"
-#include "storage/memory_store.h"
+#include "storage/store/memory_store.h"
 
 #include <boost/json/array.hpp>
 #include <boost/json/parse.hpp>

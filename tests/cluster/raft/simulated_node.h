@@ -2,7 +2,7 @@
 #pragma once
 
 #include "cluster/raft/raft_group.h"
-#include "storage/segment_log.h"
+#include "storage/journal/segment_log.h"
 #include "tests/storage/faulty_fs.h"
 
 namespace lvt::cluster {

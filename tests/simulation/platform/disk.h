@@ -3,7 +3,7 @@
 // that it follows when the broker moves or deletes that directory.
 #pragma once
 
-#include "storage/memory_store.h"
+#include "storage/store/memory_store.h"
 
 #include <filesystem>
 #include <map>

@@ -1,7 +1,7 @@
 // Writes the commits and snapshots of a random workload to the real store, on a disk that fails at
 // a random moment. The recovered core and the stored messages must match what was written.
 #include "broker/core/message/message_codec.h"
-#include "storage/rocks_store.h"
+#include "storage/store/rocks_store.h"
 #include "tests/broker/core/support/journal_history.h"
 #include "tests/broker/core/support/random_work.h"
 #include "tests/storage/faulty_fs.h"

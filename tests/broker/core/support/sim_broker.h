@@ -7,7 +7,7 @@
 #include "broker/core/core.h"
 #include "broker/core/queue/page_codec.h"
 #include "protocol/amqp/command_assembler.h"
-#include "storage/memory_store.h"
+#include "storage/store/memory_store.h"
 
 #include <deque>
 #include <functional>

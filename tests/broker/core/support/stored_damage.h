@@ -1,7 +1,7 @@
 // Makes one stored message of a simulated broker unreadable.
 #pragma once
 
-#include "storage/memory_store.h"
+#include "storage/store/memory_store.h"
 
 #include <algorithm>
 #include <cstdint>

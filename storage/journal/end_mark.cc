@@ -1,0 +1,88 @@
+#include "storage/journal/end_mark.h"
+
+#include "protocol/base/byte_reader.h"
+#include "protocol/base/byte_writer.h"
+#include "storage/crc32c.h"
+#include "storage/journal/segment_log.h"
+
+#include <fmt/format.h>
+
+namespace lvt::storage {
+namespace {
+
+constexpr std::uint8_t kEndMarkVersion = 1;
+constexpr std::size_t kEndMarkBytes = 13;
+
+Bytes encode_end_mark(Lsn lsn) {
+    Bytes bytes;
+    ByteWriter out(bytes);
+    out.u8(kEndMarkVersion);
+    out.u64(lsn.value());
+    out.u32(crc32c(0, bytes));
+    return bytes;
+}
+
+}  // namespace
+
+Lsn EndMark::load() {
+    Result<std::unique_ptr<File>> file = fs_.open(directory_ / kName, OpenMode::existing);
+    if (file.has_error()) return {};
+    file_ = std::move(*file);
+    Bytes bytes(kEndMarkBytes, '\0');
+    if (file_->read(0, bytes.data(), bytes.size()).has_error()) return {};
+    const Lsn lsn{ByteReader(ByteView(bytes).substr(1)).u64()};
+    return bytes == encode_end_mark(lsn) ? lsn : Lsn{};
+}
+
+Path EndMark::find_permission(Lsn first, Lsn last) const {
+    const Result<std::vector<std::string>> names = fs_.list(directory_ / "journal");
+    if (names.has_error()) return {};
+    for (const std::string& name : *names)
+        if (permits_loss(name, first, last)) return directory_ / "journal" / name;
+    return {};
+}
+
+Result<void> EndMark::check(Lsn last) {
+    const Lsn marked = load();
+    value_ = last;
+    if (marked <= last) {
+        (void)write();
+        return {};
+    }
+    const Lsn first{last.value() + 1};
+    const Path permission = find_permission(first, marked);
+    if (permission.empty()) {
+        return Error{
+            ErrorKind::corrupt,
+            fmt::format(
+                "{0} is damaged: its end is missing. The commits {1}-{2} had reached the disk "
+                "(known from {3}); restore the data directory from a copy, or create the empty "
+                "file {0}/without-{1}-{2} to start without what clients published, acknowledged "
+                "and declared in them; everything else is kept",
+                (directory_ / "journal").string(),
+                first.value(),
+                marked.value(),
+                (directory_ / kName).string())};
+    }
+    LVT_TRY(write());
+    LVT_TRY(file_->sync_data());
+    LVT_TRY(fs_.remove(permission));
+    return fs_.sync_directory(permission.parent_path());
+}
+
+void EndMark::advance(Lsn durable) {
+    if (durable <= value_) return;
+    value_ = durable;
+    (void)write();
+}
+
+Result<void> EndMark::write() {
+    if (!file_) {
+        Result<std::unique_ptr<File>> file = fs_.open(directory_ / kName, OpenMode::create);
+        if (file.has_error()) return std::move(file).error();
+        file_ = std::move(*file);
+    }
+    return file_->write(0, encode_end_mark(value_));
+}
+
+}  // namespace lvt::storage
