@@ -174,9 +174,8 @@ Result<void> remove_owned_entry(const Path& path, const EntryRule* rule) {
     if (!is_owned_entry(path, rule)) return {};
     std::error_code error;
     if (is_directory(std::filesystem::symlink_status(path, error))) {
-        const Result<std::vector<std::string>> names = names_or_none(path);
-        if (names.has_error()) return names.error();
-        for (const std::string& name : *names)
+        LVT_TRY_ASSIGN(const std::vector<std::string> names, names_or_none(path));
+        for (const std::string& name : names)
             LVT_TRY(remove_owned_entry(path / name, rule_within(rule->shape, name)));
     }
     std::filesystem::remove(path, error);
@@ -237,9 +236,8 @@ Result<void> OwnedEntries::remove(std::string_view name) const {
 }
 
 Result<void> OwnedEntries::remove(Roles roles) const {
-    const Result<std::vector<std::string>> names = list(roles);
-    if (names.has_error()) return names.error();
-    for (const std::string& name : *names) LVT_TRY(remove(name));
+    LVT_TRY_ASSIGN(const std::vector<std::string> names, list(roles));
+    for (const std::string& name : names) LVT_TRY(remove(name));
     return {};
 }
 

@@ -113,9 +113,8 @@ public:
         if (uninterrupted([&] { return ::fallocate(descriptor_, 0, 0, length); }) == 0) return {};
         // Not posix_fallocate: where the file system cannot do it, that one writes to every block.
         if (errno != EOPNOTSUPP && errno != ENOSYS) return failed("allocate", path_, errno);
-        const Result<std::uint64_t> now = this->size();
-        if (now.has_error()) return now.error();
-        return *now < size ? truncate(size) : Result<void>();
+        LVT_TRY_ASSIGN(const std::uint64_t now, this->size());
+        return now < size ? truncate(size) : Result<void>();
     }
 
     Result<void> truncate(std::uint64_t size) override {
@@ -208,9 +207,8 @@ Result<int> PosixFs::open_descriptor(const Path& path, int flags) const {
 Result<std::unique_ptr<File>> PosixFs::open(const Path& path, OpenMode mode) {
     int flags = mode == OpenMode::read ? O_RDONLY : O_RDWR;
     if (mode == OpenMode::create) flags |= O_CREAT | O_TRUNC;
-    const Result<int> descriptor = open_descriptor(path, flags);
-    if (descriptor.has_error()) return descriptor.error();
-    return std::unique_ptr<File>(new PosixFile(*descriptor, path));
+    LVT_TRY_ASSIGN(const int descriptor, open_descriptor(path, flags));
+    return std::unique_ptr<File>(new PosixFile(descriptor, path));
 }
 
 Result<bool> PosixFs::exists(const Path& path) {
@@ -258,10 +256,9 @@ Result<void> PosixFs::make_directory(const Path& directory) {
 }
 
 Result<void> PosixFs::sync_directory(const Path& directory) {
-    const Result<int> descriptor = open_descriptor(directory, O_RDONLY | O_DIRECTORY);
-    if (descriptor.has_error()) return descriptor.error();
-    const int error = ::fsync(*descriptor) == 0 ? 0 : errno;
-    ::close(*descriptor);
+    LVT_TRY_ASSIGN(const int descriptor, open_descriptor(directory, O_RDONLY | O_DIRECTORY));
+    const int error = ::fsync(descriptor) == 0 ? 0 : errno;
+    ::close(descriptor);
     // Some network file systems cannot sync a directory; there its changes are synchronous.
     if (error != 0 && error != EINVAL) return failed("sync", directory, error);
     return {};

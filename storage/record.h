@@ -167,9 +167,8 @@ template <class Visit>
 Result<void> for_each_entry(RecordReader& reader, Visit visit) {
     RecordEntry entry;
     for (;;) {
-        const Result<bool> found = reader.next(entry);
-        if (found.has_error()) return found.error();
-        if (!*found) return {};
+        LVT_TRY_ASSIGN(const bool found, reader.next(entry));
+        if (!found) return {};
         LVT_TRY(visit(entry));
     }
 }

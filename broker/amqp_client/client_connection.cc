@@ -50,18 +50,15 @@ ClientConnection::ClientConnection(OwnedFd socket)
 }
 
 Result<ClientConnection> ClientConnection::open(const AmqpUrl& url, ByteView connection_name) {
-    Result<OwnedFd> socket = connect_blocking(url.host, url.port);
-    if (socket.has_error()) return std::move(socket).error();
-    ClientConnection connection(std::move(*socket));
+    LVT_TRY_ASSIGN(OwnedFd socket, connect_blocking(url.host, url.port));
+    ClientConnection connection(std::move(socket));
     if (url.tls) LVT_TRY(connection.start_tls(url));
     LVT_TRY(connection.log_in(url, connection_name));
     return connection;
 }
 
 Result<void> ClientConnection::start_tls(const AmqpUrl& url) {
-    Result<std::unique_ptr<TlsStream>> tls = make_client_tls(url, descriptor());
-    if (tls.has_error()) return std::move(tls).error();
-    tls_ = std::move(*tls);
+    LVT_TRY_ASSIGN(tls_, make_client_tls(url, descriptor()));
     const auto deadline = std::chrono::steady_clock::now() + kAnswerTimeout;
     while (std::chrono::steady_clock::now() < deadline) {
         const TlsStream::Handshake step = tls_->handshake();
@@ -163,8 +160,7 @@ Result<amqp::Method> ClientConnection::next_method(std::uint16_t channel) {
                                  std::holds_alternative<amqp::ConnectionUnblocked>(*method);
             if (frame.channel == channel && !unasked) return std::move(*method);
         }
-        Result<std::size_t> received = receive(Wait::briefly);
-        if (received.has_error()) return std::move(received).error();
+        LVT_TRY(receive(Wait::briefly));
     }
     return Error{ErrorKind::io, "the server does not answer"};
 }
@@ -175,8 +171,7 @@ Result<amqp::Method> ClientConnection::call(std::uint16_t channel, const amqp::M
 }
 
 Result<void> ClientConnection::open_channel(std::uint16_t channel) {
-    Result<amqp::Method> answer = call(channel, amqp::ChannelOpen{});
-    if (answer.has_error()) return std::move(answer).error();
+    LVT_TRY(call(channel, amqp::ChannelOpen{}));
     return {};
 }
 
@@ -184,8 +179,7 @@ Result<void> ClientConnection::close() {
     amqp::ConnectionClose close;
     close.reply_code = 200;
     close.reply_text = "done";
-    Result<amqp::Method> answer = call(0, close);
-    if (answer.has_error()) return std::move(answer).error();
+    LVT_TRY(call(0, close));
     return {};
 }
 
@@ -196,7 +190,7 @@ Error ClientConnection::reason(Error error) {
             if (frame.type != amqp::FrameType::method) continue;
             const amqp::AmqpResult<amqp::Method> method = amqp::decode_method(frame.payload);
             if (method.has_error()) continue;
-            if (Result<void> told = error_of(*method); told.has_error()) return told.error();
+            LVT_TRY(error_of(*method));
         }
         const Result<std::size_t> more = receive(Wait::no);
         if (more.has_error() || *more == 0) return error;

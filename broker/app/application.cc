@@ -61,9 +61,7 @@ Result<void> Application::bind() {
     LVT_TRY(node_.make_core(lanes));
 
     // All ports are bound first, so that a port in use does not cost a recovery.
-    Result<std::unique_ptr<ClusterMember>> member = ClusterMember::bind(node_);
-    if (member.has_error()) return member.error();
-    node_.member = std::move(*member);
+    LVT_TRY_ASSIGN(node_.member, ClusterMember::bind(node_));
     // A member knows its full name only once it has its port.
     node_.pids = PidNames::of_process(config.node_name, node_.clock.now().wall);
     const ClientPorts::Protocol amqp{"amqp", "listeners", make_amqp_session, config.proxy_protocol};
@@ -89,7 +87,7 @@ Result<void> Application::build() {
 
 Result<void> Application::recover() {
     if (node_.member) return node_.member->recover();
-    if (const auto recovered = node_.recover(); recovered.has_error()) return recovered.error();
+    LVT_TRY(node_.recover());
     if (!node_.store) return {};
     return node_.store->start(node_.thread->store_events());
 }
@@ -255,10 +253,10 @@ bool Application::failed() const {
 // could get a confirm for an unroutable message.
 
 Result<void> Application::read_definition_files() {
-    auto files = read_startup_definitions(
-        node_.config, node_.core->topology(), node_.passwords, node_.random, node_.log);
-    if (files.has_error()) return std::move(files).error();
-    definition_files_ = std::move(*files);
+    LVT_TRY_ASSIGN(
+        definition_files_,
+        read_startup_definitions(
+            node_.config, node_.core->topology(), node_.passwords, node_.random, node_.log));
     return {};
 }
 

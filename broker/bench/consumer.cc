@@ -90,9 +90,8 @@ Result<void> Consumer::subscribe() {
 Result<void> Consumer::consume_all() {
     LVT_TRY(subscribe());
     while (!control_.stop_consuming && !control_.abandon) {
-        Result<std::size_t> received = connection_.receive(ClientConnection::Wait::briefly);
-        if (received.has_error()) return std::move(received).error();
-        if (*received == 0) continue;
+        LVT_TRY_ASSIGN(std::size_t received, connection_.receive(ClientConnection::Wait::briefly));
+        if (received == 0) continue;
         now_ns_ = monotonic_ns();
         const std::uint64_t before = count_;
         amqp::Frame frame;

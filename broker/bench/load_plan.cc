@@ -20,8 +20,7 @@ Bytes wildcard_key(std::uint32_t binding) {
 }
 
 Result<void> call(ClientConnection& connection, const amqp::Method& method) {
-    Result<amqp::Method> answer = connection.call(kChannel, method);
-    if (answer.has_error()) return std::move(answer).error();
+    LVT_TRY(connection.call(kChannel, method));
     return {};
 }
 

@@ -61,9 +61,8 @@ RunReport LoadRun::run() {
 }
 
 Result<void> LoadRun::prepare() {
-    Result<ClientConnection> admin = ClientConnection::open(options_.url, "leveret bench");
-    if (admin.has_error()) return std::move(admin).error();
-    admin_.emplace(std::move(*admin));
+    LVT_TRY_ASSIGN(ClientConnection admin, ClientConnection::open(options_.url, "leveret bench"));
+    admin_.emplace(std::move(admin));
     report_.server = admin_->server();
     LVT_TRY(admin_->open_channel(1));
     if (options_.declare != Declare::none) LVT_TRY(plan_.declare(*admin_));
@@ -73,15 +72,15 @@ Result<void> LoadRun::prepare() {
 
 Result<void> LoadRun::prepare_consumers() {
     for (std::uint32_t c = 0; c < options_.consumers; ++c) {
-        Result<ClientConnection> connection =
-            ClientConnection::open(options_.url, fmt::format("leveret bench consumer {}", c));
-        if (connection.has_error()) return std::move(connection).error();
+        LVT_TRY_ASSIGN(
+            ClientConnection connection,
+            ClientConnection::open(options_.url, fmt::format("leveret bench consumer {}", c)));
         std::vector<Consumer::Source> sources;
         for (const std::uint32_t queue : plan_.queues_of_consumer(c)) {
             sources.push_back({queue, plan_.queue_name(queue)});
         }
         consumers_.push_back(std::make_unique<Consumer>(
-            options_, std::move(sources), run_, std::move(*connection), control_));
+            options_, std::move(sources), run_, std::move(connection), control_));
         LVT_TRY(consumers_.back()->prepare());
     }
     return {};
@@ -89,14 +88,14 @@ Result<void> LoadRun::prepare_consumers() {
 
 Result<void> LoadRun::prepare_producers() {
     for (std::uint32_t p = 0; p < options_.producers; ++p) {
-        Result<ClientConnection> connection =
-            ClientConnection::open(options_.url, fmt::format("leveret bench producer {}", p));
-        if (connection.has_error()) return std::move(connection).error();
+        LVT_TRY_ASSIGN(
+            ClientConnection connection,
+            ClientConnection::open(options_.url, fmt::format("leveret bench producer {}", p)));
         PublishFramesOptions frames;
         frames.exchange = options_.exchange;
         frames.body_bytes = options_.body_bytes;
         frames.persistent = options_.persistent;
-        frames.frame_max = connection->frame_max();
+        frames.frame_max = connection.frame_max();
         frames.run = run_;
         frames.wants_reply = options_.rpc;
         const std::uint64_t share = options_.messages / options_.producers;
@@ -105,7 +104,7 @@ Result<void> LoadRun::prepare_producers() {
             options_,
             PublishFrames(frames, plan_.destinations(p)),
             share + (takes_rest ? 1 : 0),
-            std::move(*connection),
+            std::move(connection),
             control_));
         LVT_TRY(producers_.back()->prepare());
     }
@@ -121,13 +120,11 @@ Result<void> LoadRun::begin() {
     }
     control_.consumers_ready.wait();
     if (options_.server_pid > 0) {
-        Result<CpuSample> cpu = sample_cpu(options_.server_pid);
-        if (cpu.has_error()) return std::move(cpu).error();
-        Result<MemorySample> memory = sample_memory(options_.server_pid);
-        if (memory.has_error()) return std::move(memory).error();
-        baseline_.cpu = *cpu;
+        LVT_TRY_ASSIGN(CpuSample cpu, sample_cpu(options_.server_pid));
+        LVT_TRY_ASSIGN(MemorySample memory, sample_memory(options_.server_pid));
+        baseline_.cpu = cpu;
         report_.cost.emplace();
-        report_.cost->memory_start = report_.cost->memory_peak = *memory;
+        report_.cost->memory_start = report_.cost->memory_peak = memory;
     }
     baseline_.machine = sample_machine();
     baseline_.tool_cpu_ns = own_cpu_ns();

@@ -39,9 +39,8 @@ Result<void> Producer::prepare() {
     amqp::BasicConsume replies;
     replies.queue = kReplyQueue;
     replies.no_ack = true;
-    Result<amqp::Method> answer =
-        connection_.call(kChannel, options_.rpc ? amqp::Method(replies) : amqp::ConfirmSelect{});
-    if (answer.has_error()) return std::move(answer).error();
+    LVT_TRY(
+        connection_.call(kChannel, options_.rpc ? amqp::Method(replies) : amqp::ConfirmSelect{}));
     return {};
 }
 
@@ -114,9 +113,8 @@ Result<void> Producer::wait_until_due(std::uint64_t due_ns, std::uint64_t now_ns
 }
 
 Result<void> Producer::take_confirms(ClientConnection::Wait wait) {
-    Result<std::size_t> received = connection_.receive(wait);
-    if (received.has_error()) return std::move(received).error();
-    if (*received == 0) return {};
+    LVT_TRY_ASSIGN(std::size_t received, connection_.receive(wait));
+    if (received == 0) return {};
     const std::uint64_t now = monotonic_ns();
     amqp::Frame frame;
     while (connection_.input().next(frame)) {

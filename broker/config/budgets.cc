@@ -76,9 +76,8 @@ Result<Volume> data_volume_of(const Config& config) {
 
 Result<Budgets> measure_budgets(const Config& config) {
     if (config.data_dir.empty()) return budgets_of(config, 0);
-    Result<Volume> volume = data_volume_of(config);
-    if (volume.has_error()) return std::move(volume).error();
-    Budgets budgets = budgets_of(config, volume->total_bytes);
+    LVT_TRY_ASSIGN(Volume volume, data_volume_of(config));
+    Budgets budgets = budgets_of(config, volume.total_bytes);
     budgets.store.open_tables_max = descriptor_shares(open_files_max()).tables_max;
     return budgets;
 }

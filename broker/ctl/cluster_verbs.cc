@@ -129,8 +129,7 @@ void print_recovery(std::ostream& out, const json::object& report) {
 std::optional<ControlFailure> start_recovered(VerbContext& context) {
     if (!await_restart(context))
         return ControlFailure{"the broker has not restarted yet; see its log", kExitTimeout};
-    if (const auto started = context.ask("PUT /ctl/app"); started.has_error())
-        return started.error();
+    LVT_TRY(context.ask("PUT /ctl/app"));
     return await_startup(context.client, context.options.timeout.value_or(kDefaultTimeout));
 }
 

@@ -101,12 +101,11 @@ boost::system::result<http::Response, ControlFailure> exchange_http(
 
 Result<ControlClient> ControlClient::connect(
     const std::filesystem::path& data_dir, std::string path_prefix) {
-    Result<OwnedFd> socket = connect_control_socket(data_dir);
-    if (socket.has_error()) return std::move(socket).error();
+    LVT_TRY_ASSIGN(OwnedFd socket, connect_control_socket(data_dir));
     ControlClient client;
     client.data_dir_ = data_dir;
     client.path_prefix_ = std::move(path_prefix);
-    const Result<PeerProcess> peer = peer_process(socket->get());
+    const Result<PeerProcess> peer = peer_process(socket.get());
     if (peer.has_value() && peer->pid > 0)
         client.process_ = OwnedFd{static_cast<int>(::syscall(SYS_pidfd_open, peer->pid, 0))};
     return client;
@@ -128,12 +127,11 @@ ControlReply ControlClient::send(
     request.target.insert(std::min(request.target.find('?'), request.target.size()), "/");
     request.headers.emplace_back("Prefer", "return=representation");
     request.body = std::move(body);
-    const auto response = exchange_http(socket->get(), method, request, timeout);
-    if (response.has_error()) return response.error();
-    json::value value = parse_nested_json(response->body);
-    if (response->status < 300) return value;
-    ControlFailure failure{string_field(value, "reason"), exit_code_of(response->status)};
-    failure.status = response->status;
+    LVT_TRY_ASSIGN(const auto response, exchange_http(socket->get(), method, request, timeout));
+    json::value value = parse_nested_json(response.body);
+    if (response.status < 300) return value;
+    ControlFailure failure{string_field(value, "reason"), exit_code_of(response.status)};
+    failure.status = response.status;
     failure.body = std::move(value);
     return failure;
 }

@@ -51,10 +51,9 @@ bool is_from_owner(int socket, LogSink& log) {
 Result<std::unique_ptr<ControlServer>> ControlServer::listen(
     EventLoop& loop, const Clock& clock, const std::filesystem::path& data_dir, LogSink& log,
     Protocols protocols) {
-    Result<OwnedFd> socket = listen_control_socket(data_dir);
-    if (socket.has_error()) return std::move(socket).error();
+    LVT_TRY_ASSIGN(OwnedFd socket, listen_control_socket(data_dir));
     auto listener = std::make_shared<Listener>(
-        ListenerOptions{.host = "control socket"}, loop, clock, log, socket->release());
+        ListenerOptions{.host = "control socket"}, loop, clock, log, socket.release());
     listener->start([&loop, &log, protocols = std::move(protocols)](int fd) {
         OwnedFd client(fd);
         if (is_from_owner(fd, log))

@@ -47,11 +47,10 @@ Result<Address> address_in(const std::filesystem::path& data_dir) {
 }  // namespace
 
 Result<OwnedFd> connect_control_socket(const std::filesystem::path& data_dir) {
-    Result<Address> address = address_in(data_dir);
-    if (address.has_error()) return std::move(address).error();
+    LVT_TRY_ASSIGN(Address address, address_in(data_dir));
     OwnedFd socket{::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)};
     if (socket.get() < 0) return socket_error(data_dir);
-    if (::connect(socket.get(), address->get(), sizeof address->raw) != 0)
+    if (::connect(socket.get(), address.get(), sizeof address.raw) != 0)
         return socket_error(data_dir);
     return socket;
 }
@@ -62,12 +61,11 @@ Result<OwnedFd> listen_control_socket(const std::filesystem::path& data_dir) {
             ErrorKind::invalid,
             fmt::format("{}: another broker runs with this data directory", data_dir.string())};
     remove_control_socket(data_dir);
-    Result<Address> address = address_in(data_dir);
-    if (address.has_error()) return std::move(address).error();
+    LVT_TRY_ASSIGN(Address address, address_in(data_dir));
     OwnedFd socket{::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)};
     if (socket.get() < 0) return socket_error(data_dir);
-    if (::bind(socket.get(), address->get(), sizeof address->raw) != 0 ||
-        ::chmod(address->raw.sun_path, S_IRUSR | S_IWUSR) != 0 ||
+    if (::bind(socket.get(), address.get(), sizeof address.raw) != 0 ||
+        ::chmod(address.raw.sun_path, S_IRUSR | S_IWUSR) != 0 ||
         ::listen(socket.get(), kBacklog) != 0)
         return socket_error(data_dir);
     return socket;

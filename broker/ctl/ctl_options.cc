@@ -212,9 +212,7 @@ Result<CtlOptions> parse_with(
         options.args.assign(words.begin() + 1, words.end());
     }
     options.table_headers = !no_headers && !options.silent;
-    Result<Formatter> chosen = formatter_of(formatter);
-    if (chosen.has_error()) return std::move(chosen).error();
-    options.formatter = *chosen;
+    LVT_TRY_ASSIGN(options.formatter, formatter_of(formatter));
     if (!timeout.empty()) {
         options.timeout = timeout_of(timeout);
         if (!options.timeout) options.invalid.emplace_back("-t", timeout);

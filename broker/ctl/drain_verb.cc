@@ -266,11 +266,12 @@ private:
 /// Waits until a killed drain's connection has ended, so that its messages are enqueued first.
 std::optional<ControlFailure> await_end_of_last(VerbContext& context, const std::string& user) {
     while (caught_signal == 0) {
-        const auto rows = context.client.ask(
-            "POST /ctl/list/connections", {{"columns", json::array{"user"}}}, kDefaultTimeout);
-        if (rows.has_error()) return rows.error();
+        LVT_TRY_ASSIGN(
+            const auto rows,
+            context.client.ask(
+                "POST /ctl/list/connections", {{"columns", json::array{"user"}}}, kDefaultTimeout));
         const json::array none;
-        const json::array& all = rows->is_array() ? rows->get_array() : none;
+        const json::array& all = rows.is_array() ? rows.get_array() : none;
         const bool there = std::any_of(all.begin(), all.end(), [&](const json::value& row) {
             return cell_text(row.get_object().at("user")) == user;
         });
@@ -283,13 +284,12 @@ std::optional<ControlFailure> await_end_of_last(VerbContext& context, const std:
 Result<void> connect_here(
     DrainConnections& connections, const CtlOptions& options, const Bytes& user,
     const Bytes& vhost) {
-    Result<OwnedFd> socket = connect_control_socket(options.data_dir);
-    if (socket.has_error()) return std::move(socket).error();
+    LVT_TRY_ASSIGN(OwnedFd socket, connect_control_socket(options.data_dir));
     AmqpUrl url;
     url.user = user;
     url.virtual_host = vhost;
     url.heartbeat = 0;
-    return connections.open_here(std::move(*socket), url);
+    return connections.open_here(std::move(socket), url);
 }
 
 std::optional<ArgumentFault> check_drain(const CtlOptions& options) {

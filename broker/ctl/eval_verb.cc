@@ -57,18 +57,16 @@ EvalResult eval_login(VerbContext& context, const std::string& user, const std::
 
 /// `key` names a list of nodes in cluster_status. `others` leaves this node out.
 EvalResult eval_nodes(VerbContext& context, const char* key, bool others = false) {
-    const auto status = context.ask("GET /ctl/cluster");
-    if (status.has_error()) return status.error();
+    LVT_TRY_ASSIGN(const auto status, context.ask("GET /ctl/cluster"));
     std::vector<std::string> names;
-    for (const json::value& name : status->at(key).as_array())
+    for (const json::value& name : status.at(key).as_array())
         if (!others || cell_text(name) != context.node) names.push_back(node_atom(cell_text(name)));
     return fmt::format("[{}]", fmt::join(names, ","));
 }
 
 EvalResult eval_cluster_size(VerbContext& context) {
-    const auto size = health_check(context, "reached-target-cluster-size");
-    if (size.has_error()) return size.error();
-    return fmt::to_string(has_passed(*size));
+    LVT_TRY_ASSIGN(const auto size, health_check(context, "reached-target-cluster-size"));
+    return fmt::to_string(has_passed(size));
 }
 
 std::string alarm_term(const json::value& alarm) {

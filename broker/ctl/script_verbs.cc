@@ -17,9 +17,8 @@ namespace json = boost::json;
 /// Collects the policies of all virtual hosts that have the key ha-mode.
 std::optional<ControlFailure> find_mirroring_policies(
     VerbContext& context, std::string_view route, json::array& found) {
-    const auto rows = context.ask(route);
-    if (rows.has_error()) return rows.error();
-    for (const json::value& row : rows->as_array())
+    LVT_TRY_ASSIGN(const auto rows, context.ask(route));
+    for (const json::value& row : rows.as_array())
         if (json_field(row.at("definition"), "ha-mode")) found.push_back(row);
     return std::nullopt;
 }

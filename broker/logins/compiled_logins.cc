@@ -34,17 +34,15 @@ Result<void> compile_backend(
     const std::string& name, const SettingSource& source, const Result<CacheSettings>& cache,
     CompiledLogins& out) {
     if (name == "oauth2") {
-        Result<OAuthSettings> settings = parse_oauth_settings(source.settings);
-        if (settings.has_error()) return settings.error();
-        std::ranges::copy(settings->warnings, std::back_inserter(source.warnings));
-        out.tokens = std::make_shared<const OAuthSettings>(std::move(*settings));
+        LVT_TRY_ASSIGN(OAuthSettings settings, parse_oauth_settings(source.settings));
+        std::ranges::copy(settings.warnings, std::back_inserter(source.warnings));
+        out.tokens = std::make_shared<const OAuthSettings>(std::move(settings));
         return {};
     }
-    Result<UserService> service = make_user_service(name, source);
-    if (service.has_error()) return service.error();
+    LVT_TRY_ASSIGN(UserService service, make_user_service(name, source));
     if (cache.has_error()) return cache.error();
     out.cache = *cache;
-    out.services.emplace(name, std::move(*service));
+    out.services.emplace(name, std::move(service));
     return {};
 }
 

@@ -90,15 +90,14 @@ Result<void> ClusterMember::recover() {
     self_ = server_->node();
     node_.budgets.store.is_replica = true;
     core_.set_node(self_);
-    const Result<storage::Lsn> recovered = node_.recover();
-    if (recovered.has_error()) return recovered.error();
+    LVT_TRY_ASSIGN(const storage::Lsn recovered, node_.recover());
     if (!core_.topology().vhosts().empty() && !server_->may_hold_definitions())
         return Error{
             ErrorKind::invalid,
             "cluster.listener: this node has definitions of its own, and only a blank one can join "
             "others (without a peer discovery backend it founds a cluster that others can join)"};
     LVT_TRY(server_->restore(core_.take_group_log(), core_.topology().applied().index));
-    guard_ = std::make_unique<ReplicaGuard>(self_.id, self_.starts, recovered->value());
+    guard_ = std::make_unique<ReplicaGuard>(self_.id, self_.starts, recovered.value());
     core_.hold_message_clock();
     core_.hold_shards();
     storage::StoreEvents events = thread_.store_events();

@@ -80,9 +80,8 @@ std::uint64_t ClusterServer::Node::now_ms() const {
 Result<std::optional<cluster::NodeState>> ClusterServer::Node::load_state() {
     if (!memory_) return state_file_.load();
     if (memory_->cluster_state.empty()) return std::optional<cluster::NodeState>();
-    Result<cluster::NodeState> state = cluster::NodeState::decode(memory_->cluster_state);
-    if (state.has_error()) return std::move(state).error();
-    return std::optional(std::move(*state));
+    LVT_TRY_ASSIGN(cluster::NodeState state, cluster::NodeState::decode(memory_->cluster_state));
+    return std::optional(std::move(state));
 }
 
 Result<void> ClusterServer::Node::store_state(ByteView encoded) {
@@ -109,9 +108,8 @@ Result<void> ClusterServer::Node::open() {
             ErrorKind::invalid,
             "cluster.secret: must be set to form a cluster (or RABBITMQ_ERLANG_COOKIE)"};
     LVT_TRY(set_aside_if_due(config_.data_dir, log_));
-    Result<std::optional<cluster::NodeState>> found = load_state();
-    if (found.has_error()) return std::move(found).error();
-    cluster::NodeState state = found->value_or(cluster::NodeState{});
+    LVT_TRY_ASSIGN(std::optional<cluster::NodeState> found, load_state());
+    cluster::NodeState state = found.value_or(cluster::NodeState{});
     if (state.id.value() == 0) state.id = choose_member_id(config_.data_dir, random_);
     const bool may_rename = is_only_member(state) && !has_discovery(config_);
     if (state.cluster && state.cluster_name != cluster_name_ && !may_rename)
@@ -122,7 +120,7 @@ Result<void> ClusterServer::Node::open() {
     state.starts = cluster::next_start_number(state.starts, clock_.now().wall, random_);
     state.cluster_name = cluster_name_;
     // The ID precedes the new store, so that a later start knows that this store holds nothing.
-    if (!*found && !memory_ && awaits_new_store(config_.data_dir))
+    if (!found && !memory_ && awaits_new_store(config_.data_dir))
         LVT_TRY(state_file_.store(state.encode()));
     const std::string wanted = value_of(config_, "cluster.listener");
     LVT_TRY(bind(wanted.empty() ? std::to_string(kPeerPort) : wanted));
@@ -213,14 +211,15 @@ Result<void> ClusterServer::Node::make_formation(cluster::NodeState state) {
     LVT_TRY(recall_predecessor(state, options));
     // A test broker must not find a real cluster through the environment.
     const auto environment = memory_ ? discovery::StringMap() : process_environment();
-    Result<discovery::Settings> settings = discovery::Settings::resolve(
-        kPrefix, discovery::formation_settings(), config_.cluster_formation, environment);
-    if (settings.has_error()) return std::move(settings).error();
-    options.size_hint = static_cast<std::uint32_t>(settings->integer("target_cluster_size_hint"));
+    LVT_TRY_ASSIGN(
+        discovery::Settings settings,
+        discovery::Settings::resolve(
+            kPrefix, discovery::formation_settings(), config_.cluster_formation, environment));
+    options.size_hint = static_cast<std::uint32_t>(settings.integer("target_cluster_size_hint"));
     options.list_failures_max =
-        static_cast<std::uint64_t>(settings->limit("discovery_retry_limit").value_or(0));
+        static_cast<std::uint64_t>(settings.limit("discovery_retry_limit").value_or(0));
     options.list_interval_ms =
-        static_cast<std::uint64_t>(settings->integer("discovery_retry_interval"));
+        static_cast<std::uint64_t>(settings.integer("discovery_retry_interval"));
     options.list_interval_max_ms = std::max(options.list_interval_max_ms, options.list_interval_ms);
     options.alone = !has_discovery(config_) && options.size_hint < 2;
     HostLookup look_up = resolve_host;
@@ -238,10 +237,10 @@ Result<void> ClusterServer::Node::make_formation(cluster::NodeState state) {
             value_of(config_, "cluster.advertise").empty())
             options.self.host.clear();
         look_up = (*mechanism)->host_lookup();
-        make_cleanup((*mechanism)->reports_all_nodes(), *settings);
+        make_cleanup((*mechanism)->reports_all_nodes(), settings);
         discovery_ = std::make_unique<DiscoveryThread>(
             std::move(*mechanism),
-            settings->boolean("registration.enabled"),
+            settings.boolean("registration.enabled"),
             [this](discovery::DiscoveryResult<DiscoveryThread::Listing> result) {
                 loop_.post([this, result = std::move(result)] { on_listed(result); });
             },

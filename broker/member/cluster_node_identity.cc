@@ -17,10 +17,9 @@ Result<void> ClusterServer::Node::recall_predecessor(
     const cluster::NodeState& state, cluster::FormationOptions& options) {
     cluster::NodeState last = state;
     if (!state.cluster) {
-        Result<std::vector<SetAside>> found = list_set_aside(config_.data_dir);
-        if (found.has_error()) return std::move(found).error();
-        if (found->empty()) return {};
-        last = std::move(found->back().state);
+        LVT_TRY_ASSIGN(std::vector<SetAside> found, list_set_aside(config_.data_dir));
+        if (found.empty()) return {};
+        last = std::move(found.back().state);
         options.rejoins = last.cluster->cluster;
         options.rejoin_members = last.book;
     }

@@ -126,8 +126,7 @@ void DiscoveryThread::tell(DiscoveryResult<Listing> listing) {
 }
 
 DiscoveryResult<DiscoveryThread::Listing> DiscoveryThread::list_once() {
-    DiscoveryResult<void> registered = registration_.begin(clock_.now().monotonic);
-    if (registered.has_error()) return std::move(registered).error();
+    LVT_TRY(registration_.begin(clock_.now().monotonic));
     DiscoveryResult<PeerList> peers = mechanism_->list();
     if (peers.has_error()) return std::move(peers).error();
     Listing out{*std::move(peers), {}};
@@ -142,14 +141,12 @@ DiscoveryResult<DiscoveryThread::Listing> DiscoveryThread::list_once() {
 }
 
 DiscoveryResult<std::string> DiscoveryThread::remove_mark_of(const std::string& cluster) {
-    DiscoveryResult<std::optional<std::string>> found = mechanism_->read_mark();
-    if (found.has_error()) return std::move(found).error();
-    if (!found->has_value()) return std::string();
-    const std::string there(discovery::marked_cluster(**found));
+    LVT_TRY_ASSIGN(std::optional<std::string> found, mechanism_->read_mark());
+    if (!found.has_value()) return std::string();
+    const std::string there(discovery::marked_cluster(*found));
     if (there != cluster) return there;
-    DiscoveryResult<bool> removed = mechanism_->remove_mark(**found);
-    if (removed.has_error()) return std::move(removed).error();
-    if (!*removed) return discovery::transient("another one has changed the mark just now");
+    LVT_TRY_ASSIGN(bool removed, mechanism_->remove_mark(*found));
+    if (!removed) return discovery::transient("another one has changed the mark just now");
     return there;
 }
 

@@ -37,9 +37,8 @@ Result<void> stage_file(
         if (ignored || free >= size) return staging_error(from, error);
         return Error{ErrorKind::no_space, "there is no space for a copy of " + from.string()};
     }
-    const auto file = files.open(to, storage::OpenMode::read);
-    if (file.has_error()) return file.error();
-    LVT_TRY((*file)->sync());
+    LVT_TRY_ASSIGN(const auto file, files.open(to, storage::OpenMode::read));
+    LVT_TRY(file->sync());
     return to.extension() == ".sst" ? storage::check_table(to) : Result<void>();
 }
 
@@ -50,9 +49,8 @@ Result<void> stage_directory(
     const std::atomic<bool>& cancelled) {
     const std::filesystem::path to = staging.data_dir / kStagingDirectory / name;
     LVT_TRY(files.make_directory(to));
-    const auto names = storage::OwnedEntries(staging.backup).list_in(name);
-    if (names.has_error()) return names.error();
-    for (const std::string& file : *names) {
+    LVT_TRY_ASSIGN(const auto names, storage::OwnedEntries(staging.backup).list_in(name));
+    for (const std::string& file : names) {
         if (cancelled) return Error{ErrorKind::io, "the broker stops"};
         LVT_TRY(stage_file(files, staging.backup / name / file, to / file));
     }
@@ -65,13 +63,12 @@ Result<void> check_replaceable(
     const auto all = files.list(data_dir / name);
     if (all.has_error() && all.error().kind == ErrorKind::not_found) return {};
     if (all.has_error()) return all.error();
-    const auto owned = storage::OwnedEntries(data_dir).list_in(name);
-    if (owned.has_error()) return owned.error();
+    LVT_TRY_ASSIGN(const auto owned, storage::OwnedEntries(data_dir).list_in(name));
     for (const std::string& entry : *all) {
         // The running store may have deleted a file between the two listings.
         std::error_code ignored;
         const std::filesystem::path path = data_dir / name / entry;
-        if (!std::ranges::binary_search(*owned, entry) && std::filesystem::exists(path, ignored))
+        if (!std::ranges::binary_search(owned, entry) && std::filesystem::exists(path, ignored))
             return Error{
                 ErrorKind::invalid,
                 fmt::format("{} does not belong to the broker: move it away", path.string())};
@@ -83,20 +80,16 @@ Result<void> check_replaceable(
 Result<void> salvage_staged(
     const std::filesystem::path& backup, const std::filesystem::path& staged, LogSink& log) {
     storage::PosixFs files;
-    const auto mark = storage::StoreCopy::copied_up_to(files, backup);
-    if (mark.has_error()) return mark.error();
+    LVT_TRY_ASSIGN(const auto mark, storage::StoreCopy::copied_up_to(files, backup));
     storage::StoreOptions options = side_store_options(staged);
     options.marks_end = true;
-    const auto salvaged = salvage_store(options, default_cut(backup), log);
-    if (salvaged.has_error()) return salvaged.error();
-    const storage::Lsn copied = mark->value_or(kAllCommits);
-    if (copied == kAllCommits || salvaged->found >= copied) return {};
+    LVT_TRY_ASSIGN(const auto salvaged, salvage_store(options, default_cut(backup), log));
+    const storage::Lsn copied = mark.value_or(kAllCommits);
+    if (copied == kAllCommits || salvaged.found >= copied) return {};
     return Error{
         ErrorKind::corrupt,
         fmt::format(
-            "the journal ends with commit {}, but had {}",
-            salvaged->found.value(),
-            copied.value())};
+            "the journal ends with commit {}, but had {}", salvaged.found.value(), copied.value())};
 }
 
 Result<void> copy_and_salvage(
@@ -105,9 +98,8 @@ Result<void> copy_and_salvage(
     storage::PosixFs files;
     const std::filesystem::path& backup = staging.backup;
     for (const char* const name : {"FORMAT", "journal"}) {
-        const Result<bool> exists = files.exists(backup / name);
-        if (exists.has_error()) return exists.error();
-        if (!*exists)
+        LVT_TRY_ASSIGN(const bool exists, files.exists(backup / name));
+        if (!exists)
             return Error{
                 ErrorKind::invalid, fmt::format("it is not a backup: '{}' is missing", name)};
     }
@@ -163,9 +155,9 @@ Result<void> adopt_staged_backup(const std::filesystem::path& data_dir) {
     const std::filesystem::path staged = data_dir / kStagingDirectory;
     const storage::OwnedEntries entries(data_dir);
     LVT_TRY(entries.remove(storage::EndMark::kName));
-    const auto names = storage::OwnedEntries(staged).list({storage::EntryRole::data});
-    if (names.has_error()) return names.error();
-    for (const std::string& name : *names) {
+    LVT_TRY_ASSIGN(
+        const auto names, storage::OwnedEntries(staged).list({storage::EntryRole::data}));
+    for (const std::string& name : names) {
         LVT_TRY(entries.remove(name));
         LVT_TRY(files.rename(staged / name, data_dir / name));
         LVT_TRY(files.sync_directory(data_dir));

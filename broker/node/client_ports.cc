@@ -65,9 +65,8 @@ Result<void> ClientPorts::listen(
     const std::lock_guard lock(ports_mutex_);
     const TlsConfig& tls_config = protocol.tls ? *protocol.tls : config.tls;
     if (tls && !tls_.contains(tls_config.key)) {
-        auto context = TlsContext::load(tls_config, node_.clock, node_.log);
-        if (context.has_error()) return context.error();
-        tls_[tls_config.key] = std::move(*context);
+        LVT_TRY_ASSIGN(auto context, TlsContext::load(tls_config, node_.clock, node_.log));
+        tls_[tls_config.key] = std::move(context);
     }
     if ((tls || protocol.is_proxied) && !handshakes_) {
         const HandshakeOptions options{config.tls_handshake_timeout, config.certificate_login};

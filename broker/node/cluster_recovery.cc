@@ -67,14 +67,14 @@ Result<void> finish_cluster_recovery(
     LogSink& log) {
     if (!storage::OwnedEntries(data_dir).has(kRecoveryMark)) return {};
     storage::PosixFs files;
-    const auto mark = storage::load_file(files, data_dir / kRecoveryMark, kRecoveryMarkBytesMax);
-    if (mark.has_error()) return mark.error();
-    if (!*mark) return {};
-    const bool from_backup = **mark == kFromBackup;
+    LVT_TRY_ASSIGN(
+        const auto mark,
+        storage::load_file(files, data_dir / kRecoveryMark, kRecoveryMarkBytesMax));
+    if (!mark) return {};
+    const bool from_backup = *mark == kFromBackup;
     cluster::StateFile state_file(files, data_dir / "cluster");
-    const auto loaded = state_file.load();
-    if (loaded.has_error()) return loaded.error();
-    const cluster::NodeState old = loaded->value_or(cluster::NodeState{});
+    LVT_TRY_ASSIGN(const auto loaded, state_file.load());
+    const cluster::NodeState old = loaded.value_or(cluster::NodeState{});
     if (from_backup || old.cluster) {
         LVT_TRY(from_backup ? adopt_staged_backup(data_dir) : salvage_own_store(options, log));
         const cluster::NodeState state = sole_founder(old, random);

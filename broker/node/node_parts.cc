@@ -100,9 +100,7 @@ Error short_copy_error(
 
 Result<void> NodeParts::make_core(std::size_t lanes) {
     LVT_TRY(check_data_directory(config.data_dir));
-    Result<PasswordRule> rule = PasswordRule::make(config.password_demand);
-    if (rule.has_error()) return rule.error();
-    passwords = std::move(*rule);
+    LVT_TRY_ASSIGN(passwords, PasswordRule::make(config.password_demand));
     if (const std::string fault = passwords.fault_of(config.default_user.password); !fault.empty())
         log.log(
             LogLevel::warning,
@@ -113,9 +111,7 @@ Result<void> NodeParts::make_core(std::size_t lanes) {
         return Error{ErrorKind::invalid, std::move(fault)};
     warn_of_partial_copy(config.data_dir, log);
     LVT_TRY(finish_reset(config.data_dir, log));
-    Result<Budgets> measured = measure_budgets(config);
-    if (measured.has_error()) return std::move(measured).error();
-    budgets = std::move(*measured);
+    LVT_TRY_ASSIGN(budgets, measure_budgets(config));
     budgets.store.starts_small = options.is_embedded;
     LVT_TRY(finish_cluster_recovery(config.data_dir, budgets.store, random, log));
     LVT_TRY(salvage_copy_if_due(budgets.store, log));
@@ -133,16 +129,13 @@ Result<storage::Lsn> NodeParts::recover() {
     } else if (!config.data_dir.empty()) {
         store = make_durable_store(budgets.store, log);
         storage::PosixFs fs;
-        const auto copied = storage::StoreCopy::copied_up_to(fs, config.data_dir);
-        if (copied.has_error()) return copied.error();
-        foreign = copied->value_or(storage::Lsn{});
+        LVT_TRY_ASSIGN(const auto copied, storage::StoreCopy::copied_up_to(fs, config.data_dir));
+        foreign = copied.value_or(storage::Lsn{});
     }
     storage::Lsn last;
     if (store) {
         thread->set_store(*store);
-        const Result<storage::Lsn> found = store->recover(core->recovery(foreign));
-        if (found.has_error()) return found.error();
-        last = *found;
+        LVT_TRY_ASSIGN(last, store->recover(core->recovery(foreign)));
         if (last < foreign && foreign != kAllCommits)
             return short_copy_error(config.data_dir, last, foreign);
         if (const auto unreserved = store->check_space(0)) core->renew_disk_credit(*unreserved);

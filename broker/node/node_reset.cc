@@ -9,9 +9,8 @@ namespace lvt::broker {
 Result<void> mark_reset(const std::filesystem::path& data_dir) {
     storage::PosixFs fs;
     LVT_TRY(storage::OwnedEntries(data_dir).check_writable(kResetMarkFile));
-    auto file = fs.open(data_dir / kResetMarkFile, storage::OpenMode::create);
-    if (file.has_error()) return file.error();
-    LVT_TRY((*file)->sync());
+    LVT_TRY_ASSIGN(auto file, fs.open(data_dir / kResetMarkFile, storage::OpenMode::create));
+    LVT_TRY(file->sync());
     return fs.sync_directory(data_dir);
 }
 

@@ -125,19 +125,18 @@ Result<std::uint64_t> read_messages(
     MessagePool pool;
     std::uint64_t copied = 0;
     for (bool repaired = false; next.seq < record.next_seq();) {
-        Result<storage::ColdBatch> batch = old.read(next.queue, next.seq, record.next_seq());
-        if (batch.has_error()) return batch.error();
-        if (!batch->damage.empty()) {
-            if (std::exchange(repaired, true)) return Error{ErrorKind::corrupt, batch->damage};
+        LVT_TRY_ASSIGN(storage::ColdBatch batch, old.read(next.queue, next.seq, record.next_seq()));
+        if (!batch.damage.empty()) {
+            if (std::exchange(repaired, true)) return Error{ErrorKind::corrupt, batch.damage};
             LVT_TRY(old.repair());
             continue;
         }
-        next.seq = batch->covered;
-        std::erase_if(batch->messages, [&](const auto& one) { return !record.lives(one.seq); });
-        LoadedBatch loaded = load(pool, *batch);
+        next.seq = batch.covered;
+        std::erase_if(batch.messages, [&](const auto& one) { return !record.lives(one.seq); });
+        LoadedBatch loaded = load(pool, batch);
         std::erase_if(loaded.messages, [](const auto& one) { return one.message.has_error(); });
         copied += loaded.messages.size();
-        if (!loaded.messages.empty() && !sink(std::move(*batch), loaded))
+        if (!loaded.messages.empty() && !sink(std::move(batch), loaded))
             return Error{ErrorKind::io, "the node stops"};
     }
     return copied;
@@ -176,15 +175,16 @@ Bytes commit_payload(const LoadedBatch& loaded) {
 Result<void> rescue_queue(const QueueRescue& rescue, OldStore& old, storage::Target from) {
     const QueueRecord* const record = old.topology().find_record(from.queue);
     if (!record) return {};
-    const Result<bool> is_open = copy_messages(
-        rescue.directory, old, *record, from, [&](const auto&, const LoadedBatch& loaded) {
-            return rescue.store(commit_payload(loaded));
-        });
-    if (is_open.has_error()) return is_open.error();
+    LVT_TRY_ASSIGN(
+        const bool is_open,
+        copy_messages(
+            rescue.directory, old, *record, from, [&](const auto&, const LoadedBatch& loaded) {
+                return rescue.store(commit_payload(loaded));
+            }));
     storage::RecordWriter state;
     write_state(state, record->state(from.queue));
     if (!rescue.store(state.take())) return Error{ErrorKind::io, "the node stops"};
-    return *is_open ? Result<void>() : old.open();
+    return is_open ? Result<void>() : old.open();
 }
 
 Result<void> rescue_delay_queue(
@@ -199,12 +199,15 @@ Result<void> rescue_delay_queue(
     if (!in_use || (exchange->delay_queues.size() > 1 && !was_replicated)) return {};
     const QueueEntry& own = *exchange->delay_queues.front();
     if (own.uid == named.replicated_queue || !own.record()) return {};
-    const Result<bool> is_open = copy_messages(
-        rescue.directory, old, *own.record(), {own.uid, 1}, [&](auto batch, const LoadedBatch&) {
-            return rescue.store(named, std::move(batch));
-        });
-    if (is_open.has_error()) return is_open.error();
-    return *is_open ? Result<void>() : old.open();
+    LVT_TRY_ASSIGN(
+        const bool is_open,
+        copy_messages(
+            rescue.directory,
+            old,
+            *own.record(),
+            {own.uid, 1},
+            [&](auto batch, const LoadedBatch&) { return rescue.store(named, std::move(batch)); }));
+    return is_open ? Result<void>() : old.open();
 }
 
 /// Runs `read` on the old store. Data that cannot be read is no error, but marks the directory.

@@ -48,9 +48,8 @@ Result<std::optional<cluster::NodeState>> load_member(const std::filesystem::pat
 
 Result<void> move_if_present(
     storage::Fs& files, const std::filesystem::path& from, const std::filesystem::path& to) {
-    const Result<bool> present = files.exists(from);
-    if (present.has_error()) return present.error();
-    if (!*present) return {};
+    LVT_TRY_ASSIGN(const bool present, files.exists(from));
+    if (!present) return {};
     LVT_TRY(files.rename(from, to));
     LVT_TRY(files.sync_directory(to.parent_path()));
     return files.sync_directory(from.parent_path());
@@ -111,11 +110,10 @@ Result<void> set_aside(
     storage::PosixFs files;
     const auto lock = files.lock(data_dir / "lock");
     if (lock.has_error()) return lock.error();
-    const auto state = load_member(data_dir);
-    if (state.has_error()) return state.error();
+    LVT_TRY_ASSIGN(const auto state, load_member(data_dir));
     if (is_rejoining(data_dir)) return restart_rejoining(data_dir, reason, log);
-    if (!*state) return {};
-    const std::filesystem::path target = set_aside_directory(data_dir, (*state)->id);
+    if (!state) return {};
+    const std::filesystem::path target = set_aside_directory(data_dir, state->id);
     log.log(
         LogLevel::error,
         "cluster: {}. This node moves its data to {} and joins as a new member, which copies the "
@@ -128,9 +126,8 @@ Result<void> set_aside(
     LVT_TRY(files.make_directory(target));
     LVT_TRY(files.sync_directory(data_dir));
     (void)entries.remove(storage::kTableLossPermission);
-    const auto data = entries.list({storage::EntryRole::data});
-    if (data.has_error()) return data.error();
-    for (const std::string& name : *data)
+    LVT_TRY_ASSIGN(const auto data, entries.list({storage::EntryRole::data}));
+    for (const std::string& name : data)
         LVT_TRY(move_if_present(files, data_dir / name, target / name));
     // With this mark a single broker opens the directory like a backup (storage/store/store_copy.h).
     const std::string all_commits = fmt::format("{}\n", std::numeric_limits<std::uint64_t>::max());
@@ -152,11 +149,10 @@ Result<void> repair_at_start(
 
 Result<void> request_set_aside(
     const std::filesystem::path& data_dir, std::string_view reason, bool is_incomplete) {
-    const auto state = load_member(data_dir);
-    if (state.has_error()) return state.error();
-    if (!*state) return Error{ErrorKind::corrupt, std::string(reason)};
+    LVT_TRY_ASSIGN(const auto state, load_member(data_dir));
+    if (!state) return Error{ErrorKind::corrupt, std::string(reason)};
     storage::PosixFs files;
-    const std::filesystem::path target = set_aside_directory(data_dir, (*state)->id);
+    const std::filesystem::path target = set_aside_directory(data_dir, state->id);
     LVT_TRY(files.make_directory(target));
     (void)storage::store_file(files, target / kReasonFile, reason);
     if (is_incomplete) LVT_TRY(put_mark(target, SetAsideMark::incomplete));
@@ -164,14 +160,12 @@ Result<void> request_set_aside(
 }
 
 Result<void> set_aside_if_due(const std::filesystem::path& data_dir, LogSink& log) {
-    const auto state = load_member(data_dir);
-    if (state.has_error()) return state.error();
-    if (!*state) return {};
+    LVT_TRY_ASSIGN(const auto state, load_member(data_dir));
+    if (!state) return {};
     storage::PosixFs files;
-    const std::filesystem::path target = set_aside_directory(data_dir, (*state)->id);
-    const auto begun = files.exists(target);
-    if (begun.has_error()) return begun.error();
-    if (*begun) {
+    const std::filesystem::path target = set_aside_directory(data_dir, state->id);
+    LVT_TRY_ASSIGN(const auto begun, files.exists(target));
+    if (begun) {
         const auto reason = storage::load_file(files, target / kReasonFile, kReasonBytesMax);
         const std::optional<Bytes> text = reason.has_value() ? *reason : std::nullopt;
         return set_aside(data_dir, text.value_or("an earlier start has found damaged data"), log);
@@ -181,7 +175,7 @@ Result<void> set_aside_if_due(const std::filesystem::path& data_dir, LogSink& lo
         if (loaded.error().kind != ErrorKind::corrupt) return loaded.error();
         // A member's votes are in its journal, so the second copy lacks nothing that Raft needs.
         log.log(LogLevel::warning, "cluster: {}; its backup is used", loaded.error().message);
-        LVT_TRY(identity.store((*state)->encode()));
+        LVT_TRY(identity.store(state->encode()));
     }
     if (!permits_hole(data_dir) || !can_set_aside(data_dir)) return {};
     return set_aside(data_dir, "a member must not start with a hole in its data", log);
@@ -227,12 +221,11 @@ Result<void> delete_set_aside(const std::filesystem::path& directory) {
 
 Result<std::vector<SetAside>> list_set_aside(const std::filesystem::path& data_dir) {
     std::vector<SetAside> out;
-    const auto names = storage::OwnedEntries(data_dir).list({storage::EntryRole::set_aside});
-    if (names.has_error()) return names.error();
-    for (const std::string& name : *names) {
-        auto state = load_member(data_dir / name);
-        if (state.has_error()) return std::move(state).error();
-        if (*state) out.push_back({data_dir / name, std::move(**state)});
+    LVT_TRY_ASSIGN(
+        const auto names, storage::OwnedEntries(data_dir).list({storage::EntryRole::set_aside}));
+    for (const std::string& name : names) {
+        LVT_TRY_ASSIGN(auto state, load_member(data_dir / name));
+        if (state) out.push_back({data_dir / name, std::move(*state)});
     }
     std::ranges::sort(out, {}, [](const SetAside& one) {
         std::error_code ignored;

@@ -65,12 +65,11 @@ private:
         if (mark != marks.end() && std::pair(proposal.starts, proposal.number) <=
                                        std::pair(mark->second.starts, mark->second.number))
             return {};
-        Result<ChangeDefinitions> request = decode_proposal(proposal.command);
-        if (request.has_error()) return std::move(request).error();
-        for (MetadataCommand& command : request->commands) {
+        LVT_TRY_ASSIGN(ChangeDefinitions request, decode_proposal(proposal.command));
+        for (MetadataCommand& command : request.commands) {
             const bool seeds_again =
                 std::holds_alternative<BeginSeed>(command) && topology_.applied().seeded;
-            if (seeds_again || refuse(topology_, command, request->require)) break;
+            if (seeds_again || refuse(topology_, command, request.require)) break;
             if (complete(command)) LVT_TRY(write(command));
         }
         return write(
@@ -143,17 +142,14 @@ Result<void> become_standalone(
     const auto state = cluster::StateFile(files, data_dir / "cluster").load();
     if (state.has_error() || !*state || !is_only_member(**state)) return {};
     const cluster::NodeId node = (*state)->id;
-    const auto copied = storage::StoreCopy::copied_up_to(files, data_dir);
-    if (copied.has_error()) return copied.error();
+    LVT_TRY_ASSIGN(const auto copied, storage::StoreCopy::copied_up_to(files, data_dir));
     {
-        UnappliedDefinitions unapplied(node, copied->value_or(storage::Lsn{}), log);
+        UnappliedDefinitions unapplied(node, copied.value_or(storage::Lsn{}), log);
         const auto store = make_durable_store(options, log);
-        const Result<storage::Lsn> last = store->recover(unapplied.visitor());
-        if (last.has_error()) return last.error();
+        LVT_TRY_ASSIGN(const storage::Lsn last, store->recover(unapplied.visitor()));
         if (unapplied.names_other_node()) return {};
-        Result<std::vector<Bytes>> commits = unapplied.take_commits();
-        if (commits.has_error()) return commits.error();
-        LVT_TRY(append_and_close(*store, *last, std::move(*commits), log));
+        LVT_TRY_ASSIGN(std::vector<Bytes> commits, unapplied.take_commits());
+        LVT_TRY(append_and_close(*store, last, std::move(commits), log));
     }
     LVT_TRY(dissolve_cluster(data_dir, options, log));
     log.log(

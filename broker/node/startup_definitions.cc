@@ -66,15 +66,14 @@ Result<std::deque<DefinitionFile>> read_startup_definitions(
     std::deque<DefinitionFile> imports;
     const std::filesystem::path& path = config.load_definitions;
     if (path.empty()) return imports;
-    const auto files = definition_paths(path);
-    if (files.has_error()) return files.error();
-    if (files->empty()) {
+    LVT_TRY_ASSIGN(const auto files, definition_paths(path));
+    if (files.empty()) {
         log.log(LogLevel::warning, "load_definitions: {} has no *.json", path.string());
         return imports;
     }
     const std::uint64_t memory = definitions_memory_max(config.memory_total_bytes);
     Bytes digest = "none";
-    for (const std::filesystem::path& file : *files) {
+    for (const std::filesystem::path& file : files) {
         const auto text = read_text_file(file, memory / 2);
         if (text.has_error())
             return Error{ErrorKind::invalid, "load_definitions: " + text.error().message};

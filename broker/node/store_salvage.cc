@@ -55,10 +55,8 @@ struct ReadLogs {
 Result<ReadLogs> read_logs(const storage::StoreOptions& options, const LogCut& cut, LogSink& log) {
     LogSalvage salvage(cut);
     auto store = make_durable_store(options, log);
-    const Result<storage::Lsn> found = store->recover(salvage);
-    if (found.has_error()) return found.error();
-    Result<std::vector<Bytes>> commits = salvage.take_commits();
-    if (commits.has_error()) return commits.error();
+    LVT_TRY_ASSIGN(const storage::Lsn found, store->recover(salvage));
+    LVT_TRY_ASSIGN(std::vector<Bytes> commits, salvage.take_commits());
     std::set<cluster::NodeId> short_logs = salvage.short_logs();
     for (const cluster::NodeId shard : short_logs)
         log.log(
@@ -72,7 +70,7 @@ Result<ReadLogs> read_logs(const storage::StoreOptions& options, const LogCut& c
             "an earlier version has opened the backup in {} without its logs, so it may lack "
             "messages that moved while it was made",
             options.dir.string());
-    return ReadLogs{std::move(store), {*found, std::move(short_logs)}, std::move(*commits)};
+    return ReadLogs{std::move(store), {found, std::move(short_logs)}, std::move(commits)};
 }
 
 }  // namespace
@@ -104,14 +102,13 @@ LogCut default_cut(const std::filesystem::path& directory) {
 Result<Salvaged> salvage_store(
     const storage::StoreOptions& options, const LogCut& cut, LogSink& log) {
     try {
-        Result<ReadLogs> logs = read_logs(options, cut, log);
-        if (logs.has_error()) return logs.error();
-        const storage::Lsn last = logs->last();
-        logs->commits.push_back(empty_metadata_log());
-        LVT_TRY(logs->append(log));
+        LVT_TRY_ASSIGN(ReadLogs logs, read_logs(options, cut, log));
+        const storage::Lsn last = logs.last();
+        logs.commits.push_back(empty_metadata_log());
+        LVT_TRY(logs.append(log));
         storage::PosixFs files;
         LVT_TRY(storage::StoreCopy::mark_salvaged(files, options.dir, last));
-        return std::move(logs->salvaged);
+        return std::move(logs.salvaged);
     } catch (const std::exception& failure) {
         return Error{ErrorKind::io, failure.what()};
     }
@@ -127,12 +124,11 @@ Result<void> pad_short_copy(const storage::StoreOptions& options, LogSink& log) 
     const storage::Lsn copied = mark->value_or(storage::Lsn{});
     for (const std::string& name : *names) {
         if (!storage::permits_loss(name, copied, copied)) continue;
-        Result<ReadLogs> logs = read_logs(options, default_cut(options.dir), log);
-        if (logs.has_error()) return logs.error();
-        const storage::Lsn first{logs->salvaged.found.value() + 1};
+        LVT_TRY_ASSIGN(ReadLogs logs, read_logs(options, default_cut(options.dir), log));
+        const storage::Lsn first{logs.salvaged.found.value() + 1};
         if (first > copied || !storage::permits_loss(name, first, copied)) continue;
-        logs->commits.assign(copied.value() - first.value() + 1, empty_metadata_log());
-        LVT_TRY(logs->append(log));
+        logs.commits.assign(copied.value() - first.value() + 1, empty_metadata_log());
+        LVT_TRY(logs.append(log));
         (void)files.remove(options.dir / "journal" / name);
     }
     return {};
@@ -141,23 +137,20 @@ Result<void> pad_short_copy(const storage::StoreOptions& options, LogSink& log) 
 Result<void> salvage_copy_if_due(const storage::StoreOptions& options, LogSink& log) {
     if (options.dir.empty()) return {};
     storage::PosixFs files;
-    const auto mark = storage::StoreCopy::copied_up_to(files, options.dir);
-    if (mark.has_error()) return mark.error();
-    const storage::Lsn copied = mark->value_or(storage::Lsn{});
+    LVT_TRY_ASSIGN(const auto mark, storage::StoreCopy::copied_up_to(files, options.dir));
+    const storage::Lsn copied = mark.value_or(storage::Lsn{});
     // A member needs its logs, unless its data has been set aside.
     if (belongs_to_cluster(options.dir) && copied != kAllCommits) return {};
-    const Result<bool> is_due = storage::StoreCopy::awaits_salvage(files, options.dir);
-    if (is_due.has_error()) return is_due.error();
-    if (!*is_due) return {};
-    Result<ReadLogs> logs = read_logs(options, default_cut(options.dir), log);
-    if (logs.has_error()) return logs.error();
-    if (logs->commits.empty()) {
+    LVT_TRY_ASSIGN(const bool is_due, storage::StoreCopy::awaits_salvage(files, options.dir));
+    if (!is_due) return {};
+    LVT_TRY_ASSIGN(ReadLogs logs, read_logs(options, default_cut(options.dir), log));
+    if (logs.commits.empty()) {
         // The mark only saves the next start this work, and a start needs no free space.
         (void)storage::StoreCopy::mark_salvaged(files, options.dir, copied);
         return {};
     }
-    const storage::Lsn last = std::max(copied, logs->last());
-    LVT_TRY(logs->append(log));
+    const storage::Lsn last = std::max(copied, logs.last());
+    LVT_TRY(logs.append(log));
     return storage::StoreCopy::mark_salvaged(files, options.dir, last);
 }
 

@@ -33,9 +33,7 @@ Result<void> HttpService::bind() {
     LVT_TRY(bind_port(ports_.addresses.listener, false));
     LVT_TRY(bind_port(ports_.addresses.tls_listener, true));
     if (!ports_.addresses.tls_listener) return {};
-    auto tls = TlsContext::load(ports_.addresses.tls, parts_.clock, parts_.log);
-    if (tls.has_error()) return std::move(tls).error();
-    tls_ = std::move(*tls);
+    LVT_TRY_ASSIGN(tls_, TlsContext::load(ports_.addresses.tls, parts_.clock, parts_.log));
     return {};
 }
 

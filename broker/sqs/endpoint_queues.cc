@@ -170,10 +170,9 @@ std::optional<ApiError> Endpoint::fault_of_relations(
 
 std::optional<ApiError> Endpoint::fault_of_redrive(
     const Caller& caller, ByteView queue, const Bytes& policy) const {
-    const auto redrive = read_redrive(policy);
-    if (redrive.has_error()) return redrive.error();
-    if (!*redrive) return std::nullopt;
-    const Bytes& target = (*redrive)->dead_letter_queue;
+    LVT_TRY_ASSIGN(const auto redrive, read_redrive(policy));
+    if (!redrive) return std::nullopt;
+    const Bytes& target = redrive->dead_letter_queue;
     // Otherwise a sender that is limited to one queue could send to any other through it.
     if (may(caller.user, Right::write, queue) && !may(caller.user, Right::write, target))
         return ApiError{ErrorCode::access_denied, "Access to the dead letter target is denied."};
@@ -195,9 +194,8 @@ std::optional<ApiError> Endpoint::fault_of_redrive(
 
 /// A Policy grants nothing by itself, so the users must already have the permissions that it names.
 std::optional<ApiError> Endpoint::fault_of_policy(const Bytes& queue, const Bytes& policy) const {
-    const auto grants = read_policy(policy, queue);
-    if (grants.has_error()) return grants.error();
-    for (const Grant& one : *grants) {
+    LVT_TRY_ASSIGN(const auto grants, read_policy(policy, queue));
+    for (const Grant& one : grants) {
         if (may(one.user, one.right, queue)) continue;
         return ApiError{
             ErrorCode::unsupported_operation,

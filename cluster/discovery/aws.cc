@@ -119,12 +119,12 @@ private:
             parameters[fmt::format("Filter.{}.Value.{}", filter, i + 1)] = states[i];
         for (unsigned page = 0; page < kPagesMax; ++page) {
             pugi::xml_document document;
-            const auto root = identity_.call(kEc2, "DescribeInstances", parameters, document);
-            if (root.has_error()) return root.error();
-            for (const pugi::xml_node set : root->child("reservationSet").children("item"))
+            LVT_TRY_ASSIGN(
+                const auto root, identity_.call(kEc2, "DescribeInstances", parameters, document));
+            for (const pugi::xml_node set : root.child("reservationSet").children("item"))
                 for (const pugi::xml_node one : set.child("instancesSet").children("item"))
                     each(one);
-            const std::string next = root->child_value("nextToken");
+            const std::string next = root.child_value("nextToken");
             if (next.empty()) break;
             parameters["NextToken"] = next;
         }
@@ -172,18 +172,16 @@ private:
     }
 
     DiscoveryResult<PeerList> list_group() {
-        const DiscoveryResult<std::string> self = identity_.instance_id();
-        if (self.has_error()) return self.error();
+        LVT_TRY_ASSIGN(const std::string self, identity_.instance_id());
         pugi::xml_document document;
-        const auto members = describe_members({&*self, 1}, document);
-        if (members.has_error()) return members.error();
-        const pugi::xml_node own = members->find_child(
-            [&](const pugi::xml_node& one) { return one.child_value("InstanceId") == *self; });
+        LVT_TRY_ASSIGN(const auto members, describe_members({&self, 1}, document));
+        const pugi::xml_node own = members.find_child(
+            [&](const pugi::xml_node& one) { return one.child_value("InstanceId") == self; });
         if (!own)
-            return transient(fmt::format("aws: instance {} is in no autoscaling group", *self));
+            return transient(fmt::format("aws: instance {} is in no autoscaling group", self));
         if (!is_node(own))
             return transient(fmt::format(
-                "aws: instance {} is {} in its group", *self, own.child_value("LifecycleState")));
+                "aws: instance {} is {} in its group", self, own.child_value("LifecycleState")));
         const std::string name = own.child_value("AutoScalingGroupName");
         const auto root = identity_.call(
             kAutoscaling,
@@ -215,9 +213,8 @@ private:
         for (std::size_t at = 0; at < tagged.size(); at += kInstanceIdsMax) {
             pugi::xml_document document;
             const std::size_t count = std::min(kInstanceIdsMax, tagged.size() - at);
-            const auto members = describe_members({&tagged[at], count}, document);
-            if (members.has_error()) return members.error();
-            add_nodes(*members, ids);
+            LVT_TRY_ASSIGN(const auto members, describe_members({&tagged[at], count}, document));
+            add_nodes(members, ids);
         }
         return ids.empty() ? PeerList{} : list_instances(ids);
     }

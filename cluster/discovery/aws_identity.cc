@@ -101,30 +101,27 @@ DiscoveryResult<pugi::xml_node> AwsIdentity::call(
 DiscoveryResult<pugi::xml_node> AwsIdentity::call_with(
     const AwsKeys* keys, AwsService service, const std::string& action, const StringMap& parameters,
     pugi::xml_document& answer) {
-    const DiscoveryResult<std::string> base = endpoint(service.name);
-    if (base.has_error()) return base.error();
+    LVT_TRY_ASSIGN(const std::string base, endpoint(service.name));
     HttpRequest request{
         .method = "POST",
-        .url = *base + "/",
+        .url = base + "/",
         .headers = {{"Content-Type", "application/x-www-form-urlencoded; charset=utf-8"}},
         .body = fmt::format("Action={}&Version={}", action, service.version),
         .secret_answer = service.name == kSts.name};
     for (const auto& [name, value] : parameters)
         request.body += fmt::format("&{}={}", url_escaped(name), url_escaped(value));
     if (keys) {
-        const DiscoveryResult<std::string> where = region();
-        if (where.has_error()) return where.error();
-        request.aws = {*where, std::string{service.name}, keys->access_key_id, keys->secret_key};
+        LVT_TRY_ASSIGN(const std::string where, region());
+        request.aws = {where, std::string{service.name}, keys->access_key_id, keys->secret_key};
         if (!keys->session_token.empty())
             request.headers.emplace_back("X-Amz-Security-Token", keys->session_token);
     }
-    const DiscoveryResult<HttpResponse> response = http_.perform(request);
-    if (response.has_error()) return response.error();
+    LVT_TRY_ASSIGN(const HttpResponse response, http_.perform(request));
     const std::string what = fmt::format("aws: {}", action);
-    if (!response->ok()) return fault_of(what, *response);
-    answer.load_buffer(response->body.data(), response->body.size());
+    if (!response.ok()) return fault_of(what, response);
+    answer.load_buffer(response.body.data(), response.body.size());
     const pugi::xml_node root = answer.child((action + "Response").c_str());
-    if (!root) return nonsense(what, *response);
+    if (!root) return nonsense(what, response);
     return root;
 }
 
@@ -161,9 +158,9 @@ std::optional<DiscoveryResult<AwsKeys>> AwsIdentity::keys_of_profile(
     if (auto stored = keys_in(AwsProfiles::File::credentials)) return stored;
     const std::string command = profiles.value(profile, "credential_process");
     if (command.empty()) return keys_in(AwsProfiles::File::config);
-    const auto output = run_credential_process(command, [this] { return http_.cancelled(); });
-    if (output.has_error()) return output.error();
-    if (std::optional<AwsKeys> printed = keys_of(*output, "SessionToken")) return *printed;
+    LVT_TRY_ASSIGN(
+        const auto output, run_credential_process(command, [this] { return http_.cancelled(); }));
+    if (std::optional<AwsKeys> printed = keys_of(output, "SessionToken")) return *printed;
     return transient(fmt::format("aws: credential_process of profile {} prints no keys", profile));
 }
 
@@ -209,9 +206,8 @@ DiscoveryResult<AwsKeys> AwsIdentity::assume_role(
     const AwsKeys* keys, const std::string& action, StringMap parameters) {
     if (parameters["RoleSessionName"].empty()) parameters["RoleSessionName"] = "leveret";
     pugi::xml_document document;
-    const auto root = call_with(keys, kSts, action, parameters, document);
-    if (root.has_error()) return root.error();
-    const pugi::xml_node found = root->child((action + "Result").c_str()).child("Credentials");
+    LVT_TRY_ASSIGN(const auto root, call_with(keys, kSts, action, parameters, document));
+    const pugi::xml_node found = root.child((action + "Result").c_str()).child("Credentials");
     AwsKeys out{
         found.child_value("AccessKeyId"),
         found.child_value("SecretAccessKey"),
@@ -238,10 +234,9 @@ DiscoveryResult<AwsKeys> AwsIdentity::keys_of_container() {
     if (const std::string path = variable("AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE"); !path.empty())
         token = aws_file_text(path);
     if (!token.empty()) request.headers.emplace_back("Authorization", token);
-    DiscoveryResult<HttpResponse> response = http_.perform(request);
-    if (response.has_error()) return std::move(response).error();
-    if (!response->ok()) return fault_of(kWhat, *response);
-    std::optional<AwsKeys> out = keys_of(response->body);
+    LVT_TRY_ASSIGN(HttpResponse response, http_.perform(request));
+    if (!response.ok()) return fault_of(kWhat, response);
+    std::optional<AwsKeys> out = keys_of(response.body);
     if (!out) return transient(fmt::format("{}: the response has none", kWhat));
     return *std::move(out);
 }
@@ -252,12 +247,10 @@ DiscoveryResult<AwsKeys> AwsIdentity::keys_of_instance() {
         return permanent(
             "aws: no keys: neither settings, environment nor a profile has any, and the metadata "
             "service is switched off");
-    DiscoveryResult<std::string> role = metadata(kPath);
-    if (role.has_error()) return std::move(role).error();
-    const std::string name = role->substr(0, role->find('\n'));
-    DiscoveryResult<std::string> text = metadata(fmt::format("{}{}", kPath, name), true);
-    if (text.has_error()) return std::move(text).error();
-    std::optional<AwsKeys> out = keys_of(*text);
+    LVT_TRY_ASSIGN(std::string role, metadata(kPath));
+    const std::string name = role.substr(0, role.find('\n'));
+    LVT_TRY_ASSIGN(std::string text, metadata(fmt::format("{}{}", kPath, name), true));
+    std::optional<AwsKeys> out = keys_of(text);
     if (!out) return transient(fmt::format("aws: keys of role {}: the response has none", name));
     return *std::move(out);
 }
@@ -293,8 +286,7 @@ DiscoveryResult<void> AwsIdentity::fetch_metadata_token() {
 }
 
 DiscoveryResult<std::string> AwsIdentity::metadata(std::string_view path, bool secret) {
-    DiscoveryResult<void> token = fetch_metadata_token();
-    if (token.has_error()) return std::move(token).error();
+    LVT_TRY(fetch_metadata_token());
     HttpRequest request{
         .url = metadata_base_ + std::string{path},
         .timeout = kMetadataTimeout,
@@ -302,13 +294,12 @@ DiscoveryResult<std::string> AwsIdentity::metadata(std::string_view path, bool s
         .without_proxy = true};
     if (!metadata_token_.empty())
         request.headers.emplace_back("X-aws-ec2-metadata-token", metadata_token_);
-    DiscoveryResult<HttpResponse> response = http_.perform(request);
-    if (response.has_error()) return std::move(response).error();
-    if (response->status == 401) metadata_token_.clear();
-    if (!response->ok()) return fault_of(fmt::format("aws: metadata service: {}", path), *response);
-    if (response->body.empty())
+    LVT_TRY_ASSIGN(HttpResponse response, http_.perform(request));
+    if (response.status == 401) metadata_token_.clear();
+    if (!response.ok()) return fault_of(fmt::format("aws: metadata service: {}", path), response);
+    if (response.body.empty())
         return transient(fmt::format("aws: metadata service: {}: nothing", path));
-    return std::move(response->body);
+    return std::move(response.body);
 }
 
 DiscoveryResult<std::string> AwsIdentity::region() {

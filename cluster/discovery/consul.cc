@@ -129,11 +129,11 @@ public:
 
     DiscoveryResult<PeerList> list() override {
         const bool with_warnings = settings_.boolean("include_nodes_with_warnings");
-        DiscoveryResult<json::value> services =
-            client_.services(settings_.text("svc"), is_default() ? "" : cluster_, !with_warnings);
-        if (services.has_error()) return std::move(services).error();
+        LVT_TRY_ASSIGN(
+            json::value services,
+            client_.services(settings_.text("svc"), is_default() ? "" : cluster_, !with_warnings));
         std::vector<std::pair<std::int64_t, Candidate>> found;
-        for (const json::value& entry : services->as_array()) {
+        for (const json::value& entry : services.as_array()) {
             if (with_warnings && !is_healthy(entry)) continue;
             const json::value* const service = json_field(entry, "Service");
             if (!service) continue;
@@ -155,15 +155,13 @@ public:
 
     DiscoveryResult<void> register_node() override {
         registered_ = true;
-        DiscoveryResult<void> put = client_.put("/v1/agent/service/register", registration());
-        if (put.has_error()) return put;
+        LVT_TRY(client_.put("/v1/agent/service/register", registration()));
         log_.log(
             LogLevel::info,
             "peer discovery: consul: registered service {} for {} s",
             service_id_,
             ttl_s_);
-        DiscoveryResult<ConsulClient::Pass> passed = client_.pass(service_id_);
-        if (passed.has_error()) return std::move(passed).error();
+        LVT_TRY(client_.pass(service_id_));
         return {};
     }
 
@@ -217,9 +215,8 @@ public:
 private:
     DiscoveryResult<void> keep_registration() {
         if (!registered_) return {};
-        DiscoveryResult<ConsulClient::Pass> passed = client_.pass(service_id_);
-        if (passed.has_error()) return std::move(passed).error();
-        if (*passed == ConsulClient::Pass::told) return {};
+        LVT_TRY_ASSIGN(ConsulClient::Pass passed, client_.pass(service_id_));
+        if (passed == ConsulClient::Pass::told) return {};
         log_.log(
             LogLevel::warning,
             "peer discovery: consul: the registration was lost, and is created again");

@@ -52,10 +52,9 @@ DiscoveryResult<HttpResponse> ConsulClient::ask(std::string_view what, HttpReque
 }
 
 DiscoveryResult<json::value> ConsulClient::ask_json(std::string_view what, HttpRequest request) {
-    DiscoveryResult<HttpResponse> response = ask(what, std::move(request));
-    if (response.has_error()) return std::move(response).error();
-    std::optional<json::value> body = response->json();
-    if (!body) return nonsense(fmt::format("consul: {}", what), *response);
+    LVT_TRY_ASSIGN(HttpResponse response, ask(what, std::move(request)));
+    std::optional<json::value> body = response.json();
+    if (!body) return nonsense(fmt::format("consul: {}", what), response);
     return *std::move(body);
 }
 
@@ -69,13 +68,12 @@ DiscoveryResult<json::value> ConsulClient::services(
     }
     if (!tag.empty()) path += fmt::format("{}tag={}", separator, url_escaped(tag));
     static constexpr std::string_view kWhat = "list of services";
-    DiscoveryResult<HttpResponse> response = ask(kWhat, request("GET", path));
-    if (response.has_error()) return std::move(response).error();
-    std::optional<json::value> out = response->json();
-    if (!out) return nonsense(fmt::format("consul: {}", kWhat), *response);
+    LVT_TRY_ASSIGN(HttpResponse response, ask(kWhat, request("GET", path)));
+    std::optional<json::value> out = response.json();
+    if (!out) return nonsense(fmt::format("consul: {}", kWhat), response);
     if (!out->is_array())
         return transient("consul: list of services: the response is not an array");
-    note_filtered(*response);
+    note_filtered(response);
     return *std::move(out);
 }
 
@@ -94,10 +92,9 @@ DiscoveryResult<void> ConsulClient::put(std::string_view path, const json::objec
     HttpRequest put = request("PUT", path);
     put.headers.emplace_back("Content-Type", "application/json");
     put.body = json::serialize(body);
-    DiscoveryResult<HttpResponse> response = ask("registration", put);
-    if (response.has_error()) return std::move(response).error();
+    LVT_TRY_ASSIGN(HttpResponse response, ask("registration", put));
     // Consul says nothing at all; whoever talks here is somebody else.
-    if (!response->body.empty()) return nonsense("consul: registration", *response);
+    if (!response.body.empty()) return nonsense("consul: registration", response);
     return {};
 }
 
@@ -105,30 +102,31 @@ DiscoveryResult<void> ConsulClient::deregister(std::string_view service_id) {
     HttpRequest put =
         request("PUT", fmt::format("/v1/agent/service/deregister/{}", url_escaped(service_id)));
     put.after_cancel = true;
-    DiscoveryResult<HttpResponse> response = http_.perform(put);
-    if (response.has_error()) return std::move(response).error();
-    if (response->ok() || response->status == 404) return {};
-    return fault_of("consul: unregistering", *response);
+    LVT_TRY_ASSIGN(HttpResponse response, http_.perform(put));
+    if (response.ok() || response.status == 404) return {};
+    return fault_of("consul: unregistering", response);
 }
 
 DiscoveryResult<ConsulClient::Pass> ConsulClient::pass(std::string_view service_id) {
-    DiscoveryResult<HttpResponse> response = http_.perform(
-        request("PUT", fmt::format("/v1/agent/check/pass/service:{}", url_escaped(service_id))));
-    if (response.has_error()) return std::move(response).error();
-    if (response->ok()) return Pass::told;
+    LVT_TRY_ASSIGN(
+        HttpResponse response,
+        http_.perform(request(
+            "PUT", fmt::format("/v1/agent/check/pass/service:{}", url_escaped(service_id)))));
+    if (response.ok()) return Pass::told;
     // Consul 1.11 says 404, older ones 500.
-    const bool unknown = response->body.find("nknown check") != std::string::npos ||
-                         response->body.find("does not have associated TTL") != std::string::npos;
+    const bool unknown = response.body.find("nknown check") != std::string::npos ||
+                         response.body.find("does not have associated TTL") != std::string::npos;
     if (unknown) return Pass::unknown_check;
-    return fault_of("consul: passing the check", *response);
+    return fault_of("consul: passing the check", response);
 }
 
 DiscoveryResult<bool> ConsulClient::acquire() {
-    DiscoveryResult<json::value> answer = ask_json(
-        "taking the lock", request("PUT", fmt::format("{}?acquire={}", lock_path_, session_)));
-    if (answer.has_error()) return std::move(answer).error();
-    if (!answer->is_bool()) return transient("consul: taking the lock: neither true nor false");
-    return answer->as_bool();
+    LVT_TRY_ASSIGN(
+        json::value answer,
+        ask_json(
+            "taking the lock", request("PUT", fmt::format("{}?acquire={}", lock_path_, session_))));
+    if (!answer.is_bool()) return transient("consul: taking the lock: neither true nor false");
+    return answer.as_bool();
 }
 
 DiscoveryResult<ConsulClient::Holder> ConsulClient::holder(std::int64_t after, Milliseconds wait) {
@@ -137,22 +135,20 @@ DiscoveryResult<ConsulClient::Holder> ConsulClient::holder(std::int64_t after, M
         get.url += fmt::format("?index={}&wait={}ms", after, wait.count());
         get.timeout = wait + wait / 16 + kMargin;
     }
-    DiscoveryResult<HttpResponse> response = http_.perform(get);
-    if (response.has_error()) return std::move(response).error();
-    if (response->status == 404) return Holder{};
-    if (!response->ok()) return fault_of("consul: who has the lock", *response);
-    const std::optional<json::value> body = response->json();
+    LVT_TRY_ASSIGN(HttpResponse response, http_.perform(get));
+    if (response.status == 404) return Holder{};
+    if (!response.ok()) return fault_of("consul: who has the lock", response);
+    const std::optional<json::value> body = response.json();
     if (!body || !body->is_array() || body->as_array().empty())
-        return nonsense("consul: who has the lock", *response);
+        return nonsense("consul: who has the lock", response);
     const json::value& entry = body->as_array().front();
     return Holder{string_field(entry, "Session"), number_of(entry, "ModifyIndex").value_or(0)};
 }
 
 DiscoveryResult<void> ConsulClient::wait_for_lock(std::int64_t ttl_s, Milliseconds until) {
     for (;;) {
-        DiscoveryResult<bool> mine = acquire();
-        if (mine.has_error()) return std::move(mine).error();
-        if (*mine) return {};
+        LVT_TRY_ASSIGN(bool mine, acquire());
+        if (mine) return {};
         const Milliseconds left = until - clock_.now().monotonic;
         if (left <= Milliseconds::zero())
             return transient("consul: the lock is held by another node");
@@ -164,8 +160,7 @@ DiscoveryResult<void> ConsulClient::wait_for_lock(std::int64_t ttl_s, Millisecon
             now->session.empty() ? kRetryAfter : Milliseconds{ttl_s * 1000 / 2};
         now = holder(now->index, std::min(left, wait));
         if (now.has_error()) return std::move(now).error();
-        DiscoveryResult<void> renewed = renew();
-        if (renewed.has_error()) return renewed;
+        LVT_TRY(renew());
     }
 }
 
@@ -176,9 +171,8 @@ DiscoveryResult<void> ConsulClient::lock(
     put.headers.emplace_back("Content-Type", "application/json");
     put.body = json::serialize(json::object{{"Name", name}, {"TTL", fmt::format("{}s", ttl_s)}});
     const Milliseconds until = clock_.now().monotonic + timeout;
-    DiscoveryResult<json::value> created = ask_json("creating a session", std::move(put));
-    if (created.has_error()) return std::move(created).error();
-    session_ = string_field(*created, "ID");
+    LVT_TRY_ASSIGN(json::value created, ask_json("creating a session", std::move(put)));
+    session_ = string_field(created, "ID");
     if (session_.empty()) return transient("consul: creating a session: no ID in the response");
     DiscoveryResult<void> held = wait_for_lock(ttl_s, until);
     if (held.has_error()) static_cast<void>(unlock());
@@ -187,11 +181,11 @@ DiscoveryResult<void> ConsulClient::lock(
 
 DiscoveryResult<void> ConsulClient::renew() {
     if (session_.empty()) return {};
-    DiscoveryResult<HttpResponse> response =
-        http_.perform(request("PUT", fmt::format("/v1/session/renew/{}", session_)));
-    if (response.has_error()) return std::move(response).error();
-    if (response->ok()) return {};
-    if (response->status != 404) return fault_of("consul: renewing the session", *response);
+    LVT_TRY_ASSIGN(
+        HttpResponse response,
+        http_.perform(request("PUT", fmt::format("/v1/session/renew/{}", session_))));
+    if (response.ok()) return {};
+    if (response.status != 404) return fault_of("consul: renewing the session", response);
     session_.clear();
     return transient("consul: the lock's session has ended");
 }
@@ -212,9 +206,8 @@ DiscoveryResult<void> ConsulClient::unlock() {
 DiscoveryResult<std::string> ConsulClient::create(std::string_view key, std::string_view value) {
     HttpRequest put = request("PUT", fmt::format("/v1/kv/{}?cas=0", escaped_key(key)));
     put.body = value;
-    DiscoveryResult<json::value> answer = ask_json("writing the mark", std::move(put));
-    if (answer.has_error()) return std::move(answer).error();
-    if (answer->is_bool() && answer->as_bool()) return std::string{value};
+    LVT_TRY_ASSIGN(json::value answer, ask_json("writing the mark", std::move(put)));
+    if (answer.is_bool() && answer.as_bool()) return std::string{value};
     DiscoveryResult<std::optional<std::string>> there = get(key);
     if (there.has_error()) return std::move(there).error();
     if (!there->has_value()) return transient("consul: the mark is neither written nor there");
@@ -222,32 +215,30 @@ DiscoveryResult<std::string> ConsulClient::create(std::string_view key, std::str
 }
 
 DiscoveryResult<json::value> ConsulClient::entry(std::string_view key) {
-    DiscoveryResult<HttpResponse> response =
-        http_.perform(request("GET", fmt::format("/v1/kv/{}", escaped_key(key))));
-    if (response.has_error()) return std::move(response).error();
-    if (response->status == 404) {
+    LVT_TRY_ASSIGN(
+        HttpResponse response,
+        http_.perform(request("GET", fmt::format("/v1/kv/{}", escaped_key(key)))));
+    if (response.status == 404) {
         // Consul says nothing with it; an unknown path of somebody else's server has a page.
-        if (!response->body.empty()) return fault_of("consul: reading the mark", *response);
+        if (!response.body.empty()) return fault_of("consul: reading the mark", response);
         return json::value{};
     }
-    if (!response->ok()) return fault_of("consul: reading the mark", *response);
-    std::optional<json::value> body = response->json();
+    if (!response.ok()) return fault_of("consul: reading the mark", response);
+    std::optional<json::value> body = response.json();
     if (!body || !body->is_array() || body->as_array().empty())
-        return nonsense("consul: reading the mark", *response);
+        return nonsense("consul: reading the mark", response);
     return std::move(body->as_array().front());
 }
 
 DiscoveryResult<std::optional<std::string>> ConsulClient::get(std::string_view key) {
-    DiscoveryResult<json::value> found = entry(key);
-    if (found.has_error()) return std::move(found).error();
-    if (found->is_null()) return std::optional<std::string>{};
-    return base64_decoded(string_field(*found, "Value"));
+    LVT_TRY_ASSIGN(json::value found, entry(key));
+    if (found.is_null()) return std::optional<std::string>{};
+    return base64_decoded(string_field(found, "Value"));
 }
 
 DiscoveryResult<bool> ConsulClient::remove_if(std::string_view key, std::string_view value) {
-    DiscoveryResult<json::value> found = entry(key);
-    if (found.has_error()) return std::move(found).error();
-    if (found->is_null() || base64_decoded(string_field(*found, "Value")) != value) return false;
+    LVT_TRY_ASSIGN(json::value found, entry(key));
+    if (found.is_null() || base64_decoded(string_field(found, "Value")) != value) return false;
     DiscoveryResult<json::value> removed = ask_json(
         "removing the mark",
         request(
@@ -255,7 +246,7 @@ DiscoveryResult<bool> ConsulClient::remove_if(std::string_view key, std::string_
             fmt::format(
                 "/v1/kv/{}?cas={}",
                 escaped_key(key),
-                number_of(*found, "ModifyIndex").value_or(0))));
+                number_of(found, "ModifyIndex").value_or(0))));
     if (removed.has_error()) return std::move(removed).error();
     return removed->is_bool() && removed->as_bool();
 }

@@ -95,10 +95,9 @@ DiscoveryResult<std::string> dcos_login(
         .headers = {{"Content-Type", "application/json"}},
         .body = json::serialize(json::object{{"uid", account.uid}, {"token", *jwt}}),
         .secret_answer = true};
-    DiscoveryResult<HttpResponse> response = http.perform(request);
-    if (response.has_error()) return std::move(response).error();
-    if (!response->ok()) return fault_of(what, *response);
-    const std::optional<json::value> body = response->json();
+    LVT_TRY_ASSIGN(HttpResponse response, http.perform(request));
+    if (!response.ok()) return fault_of(what, response);
+    const std::optional<json::value> body = response.json();
     std::string token = body ? string_field(*body, "token") : std::string{};
     if (token.empty()) return transient(fmt::format("{}: no token in the response", what));
     return token;

@@ -125,10 +125,9 @@ private:
 
     DiscoveryResult<PeerList> list_services() {
         log_.log(LogLevel::debug, "peer discovery: dns: asking for SRV of {}", service_);
-        DiscoveryResult<std::vector<DnsService>> found = resolver_->services(service_);
-        if (found.has_error()) return std::move(found).error();
+        LVT_TRY_ASSIGN(std::vector<DnsService> found, resolver_->services(service_));
         PeerList out;
-        for (const DnsService& one : *found) {
+        for (const DnsService& one : found) {
             const std::string target{without_dot(one.target)};
             log_.log(
                 LogLevel::debug, "peer discovery: dns: {} is {}:{}", service_, target, one.port);

@@ -61,10 +61,9 @@ public:
     std::string_view name() const override { return "etcd"; }
 
     DiscoveryResult<PeerList> list() override {
-        DiscoveryResult<std::vector<EtcdEntry>> entries = client_.list(directory_);
-        if (entries.has_error()) return std::move(entries).error();
+        LVT_TRY_ASSIGN(std::vector<EtcdEntry> entries, client_.list(directory_));
         PeerList out;
-        for (const EtcdEntry& entry : *entries) {
+        for (const EtcdEntry& entry : entries) {
             std::optional<Candidate> candidate = candidate_of(entry.value);
             if (candidate)
                 out.candidates.push_back(*std::move(candidate));
@@ -89,13 +88,10 @@ public:
         for (;;) {
             const bool fresh = lease_ == 0;
             if (fresh) {
-                DiscoveryResult<std::int64_t> lease = client_.grant(ttl_s_);
-                if (lease.has_error()) return std::move(lease).error();
-                lease_ = *lease;
+                LVT_TRY_ASSIGN(lease_, client_.grant(ttl_s_));
             }
-            DiscoveryResult<bool> put = client_.put(key, value, lease_);
-            if (put.has_error()) return std::move(put).error();
-            if (*put) break;
+            LVT_TRY_ASSIGN(bool put, client_.put(key, value, lease_));
+            if (put) break;
             lease_ = 0;
             if (fresh) return transient("etcd: a new lease has ended already");
         }
@@ -107,8 +103,7 @@ public:
         registered_ = false;
         if (lease_ == 0) return {};
         // The key goes with its lease.
-        DiscoveryResult<void> revoked = client_.revoke(lease_);
-        if (revoked.has_error()) return revoked;
+        LVT_TRY(client_.revoke(lease_));
         lease_ = 0;
         log_.log(LogLevel::info, "peer discovery: etcd: unregistered");
         return {};
@@ -129,15 +124,14 @@ public:
     DiscoveryResult<void> lock() override {
         // The lease outlives the wait; afterwards maintain() keeps it.
         static constexpr std::int64_t kMargin = 15;
-        DiscoveryResult<std::int64_t> lease = client_.grant(lock_timeout_s_ + kMargin);
-        if (lease.has_error()) return std::move(lease).error();
+        LVT_TRY_ASSIGN(std::int64_t lease, client_.grant(lock_timeout_s_ + kMargin));
         DiscoveryResult<std::string> key =
-            client_.lock(lock_name_, *lease, Milliseconds{lock_timeout_s_ * 1000});
+            client_.lock(lock_name_, lease, Milliseconds{lock_timeout_s_ * 1000});
         if (key.has_error()) {
-            static_cast<void>(client_.revoke(*lease));
+            static_cast<void>(client_.revoke(lease));
             return std::move(key).error();
         }
-        lock_lease_ = *lease;
+        lock_lease_ = lease;
         lock_key_ = *std::move(key);
         log_.log(LogLevel::info, "peer discovery: etcd: holds the lock {}", lock_name_);
         return {};
@@ -172,9 +166,8 @@ private:
         if (lease_ != 0) kept = client_.keep_alive(lease_);
         if (kept.has_error()) return std::move(kept).error();
         if (*kept) {
-            DiscoveryResult<std::optional<std::string>> there = client_.get(directory_ + self_.id);
-            if (there.has_error()) return std::move(there).error();
-            if (there->has_value()) return {};
+            LVT_TRY_ASSIGN(std::optional<std::string> there, client_.get(directory_ + self_.id));
+            if (there.has_value()) return {};
         } else {
             lease_ = 0;
         }
@@ -186,9 +179,8 @@ private:
 
     DiscoveryResult<void> keep_lock() {
         if (lock_lease_ == 0) return {};
-        DiscoveryResult<bool> kept = client_.keep_alive(lock_lease_);
-        if (kept.has_error()) return std::move(kept).error();
-        if (!*kept) log_.log(LogLevel::warning, "peer discovery: etcd: the lock was lost");
+        LVT_TRY_ASSIGN(bool kept, client_.keep_alive(lock_lease_));
+        if (!kept) log_.log(LogLevel::warning, "peer discovery: etcd: the lock was lost");
         return {};
     }
 

@@ -83,16 +83,15 @@ DiscoveryResult<void> EtcdClient::authenticate(const std::string& endpoint, Etcd
             "etcd: it requires a user: set cluster_formation.etcd.username and .password");
     const json::object body{{"name", options_.user}, {"password", options_.password}};
     how.timeout = EtcdCall{}.timeout;
-    DiscoveryResult<HttpResponse> response =
-        ask(endpoint, "/v3/auth/authenticate", json::serialize(body), how);
-    if (response.has_error()) return std::move(response).error();
+    LVT_TRY_ASSIGN(
+        HttpResponse response, ask(endpoint, "/v3/auth/authenticate", json::serialize(body), how));
     const std::string what = fmt::format("login of user '{}'", options_.user);
-    if (!response->ok()) {
+    if (!response.ok()) {
         // Where authentication is off, a login says so and nothing needs one.
-        if (response->body.find("authentication is not enabled") != std::string::npos) return {};
-        return fault_of("etcd: " + what, *response);
+        if (response.body.find("authentication is not enabled") != std::string::npos) return {};
+        return fault_of("etcd: " + what, response);
     }
-    const std::optional<json::value> answer = response->json();
+    const std::optional<json::value> answer = response.json();
     token_ = answer ? string_field(*answer, "token") : std::string{};
     if (token_.empty()) return transient(fmt::format("etcd: {}: no token in the response", what));
     return {};
@@ -109,15 +108,13 @@ DiscoveryResult<json::value> EtcdClient::call_at(
     const std::string& endpoint, std::string_view what, std::string_view path,
     const std::string& text, EtcdCall how) {
     if (!options_.user.empty() && token_.empty()) {
-        DiscoveryResult<void> login = authenticate(endpoint, how);
-        if (login.has_error()) return std::move(login).error();
+        LVT_TRY(authenticate(endpoint, how));
     }
     DiscoveryResult<HttpResponse> response = ask(endpoint, path, text, how);
     const bool has_user = !options_.user.empty();
     if (response.has_value() && wants_login(*response) &&
         (has_user || !says(*response, kOldRevision))) {
-        DiscoveryResult<void> login = authenticate(endpoint, how);
-        if (login.has_error()) return std::move(login).error();
+        LVT_TRY(authenticate(endpoint, how));
         response = ask(endpoint, path, text, how);
     }
     if (response.has_error()) return std::move(response).error();
@@ -138,19 +135,18 @@ DiscoveryResult<json::value> EtcdClient::call_at(
 }
 
 DiscoveryResult<std::int64_t> EtcdClient::grant(std::int64_t ttl_s) {
-    DiscoveryResult<json::value> answer =
-        call("granting a lease", "/v3/lease/grant", {{"TTL", ttl_s}});
-    if (answer.has_error()) return std::move(answer).error();
-    const std::optional<std::int64_t> id = number_of(*answer, "ID");
+    LVT_TRY_ASSIGN(
+        json::value answer, call("granting a lease", "/v3/lease/grant", {{"TTL", ttl_s}}));
+    const std::optional<std::int64_t> id = number_of(answer, "ID");
     if (!id) return transient("etcd: granting a lease: no ID in the response");
     return *id;
 }
 
 DiscoveryResult<bool> EtcdClient::keep_alive(std::int64_t lease) {
-    DiscoveryResult<json::value> answer =
-        call("renewing a lease", "/v3/lease/keepalive", {{"ID", std::to_string(lease)}});
-    if (answer.has_error()) return std::move(answer).error();
-    return number_of(*answer, "TTL").value_or(0) > 0;
+    LVT_TRY_ASSIGN(
+        json::value answer,
+        call("renewing a lease", "/v3/lease/keepalive", {{"ID", std::to_string(lease)}}));
+    return number_of(answer, "TTL").value_or(0) > 0;
 }
 
 DiscoveryResult<void> EtcdClient::revoke(std::int64_t lease) {
@@ -204,13 +200,12 @@ DiscoveryResult<std::vector<EtcdEntry>> EtcdClient::list(std::string_view prefix
 }
 
 DiscoveryResult<std::optional<std::string>> EtcdClient::get(std::string_view key) {
-    DiscoveryResult<json::value> answer =
-        call("reading a key", "/v3/kv/range", {{"key", base64_encoded(key)}});
-    if (answer.has_error()) return std::move(answer).error();
-    if (!json_field(*answer, "header"))
+    LVT_TRY_ASSIGN(
+        json::value answer, call("reading a key", "/v3/kv/range", {{"key", base64_encoded(key)}}));
+    if (!json_field(answer, "header"))
         return transient("etcd: reading a key: no header in the response");
     std::optional<std::string> out;
-    for (const json::value& one : array_field(*answer, "kvs"))
+    for (const json::value& one : array_field(answer, "kvs"))
         if (std::optional<EtcdEntry> entry = entry_of(one)) out = std::move(entry->value);
     return out;
 }

@@ -111,15 +111,14 @@ public:
 
 private:
     DiscoveryResult<void> post_event() {
-        DiscoveryResult<HttpRequest> request = prepare("POST", "api/v1", "events/");
-        if (request.has_error()) return std::move(request).error();
+        LVT_TRY_ASSIGN(HttpRequest request, prepare("POST", "api/v1", "events/"));
         const auto now = clock_.now().wall;
         // A pod's name is the first label of its host's.
         std::string host{name_host(self_.name)};
         host.resize(std::min(host.find('.'), host.size()));
         const std::string space = namespace_;
-        request->headers.emplace_back("Content-Type", "application/json");
-        request->body = json::serialize(json::object{
+        request.headers.emplace_back("Content-Type", "application/json");
+        request.body = json::serialize(json::object{
             {"apiVersion", "v1"},
             {"kind", "Event"},
             {"metadata",
@@ -140,9 +139,8 @@ private:
                  {"namespace", space}}},
             {"source",
              json::object{{"component", host + "/rabbitmq_peer_discovery"}, {"host", host}}}});
-        DiscoveryResult<HttpResponse> response = http_.perform(*request);
-        if (response.has_error()) return std::move(response).error();
-        if (!response->ok()) return fault_of("kubernetes: event", *response);
+        LVT_TRY_ASSIGN(HttpResponse response, http_.perform(request));
+        if (!response.ok()) return fault_of("kubernetes: event", response);
         return {};
     }
 
@@ -151,10 +149,9 @@ private:
         const std::string path = fmt::format(
             "endpointslices?labelSelector={}",
             url_escaped("kubernetes.io/service-name=" + settings_.text("service_name")));
-        DiscoveryResult<json::value> body =
-            ask("apis/discovery.k8s.io/v1", path, "EndpointSliceList");
-        if (body.has_error()) return std::move(body).error();
-        const json::array& slices = array_field(*body, "items");
+        LVT_TRY_ASSIGN(
+            json::value body, ask("apis/discovery.k8s.io/v1", path, "EndpointSliceList"));
+        const json::array& slices = array_field(body, "items");
         if (slices.empty()) return std::optional<PeerList>{};
         // A pod with addresses of both families is in a slice of each, and is one node.
         const bool has_v4 = std::ranges::any_of(slices, [](const json::value& one) {
@@ -185,13 +182,13 @@ private:
     }
 
     DiscoveryResult<PeerList> list_endpoints() {
-        DiscoveryResult<json::value> body =
+        LVT_TRY_ASSIGN(
+            json::value body,
             ask("api/v1",
                 fmt::format("endpoints/{}", url_escaped(settings_.text("service_name"))),
-                "Endpoints");
-        if (body.has_error()) return std::move(body).error();
+                "Endpoints"));
         PeerList out;
-        for (const json::value& subset : array_field(*body, "subsets"))
+        for (const json::value& subset : array_field(body, "subsets"))
             for (const char* kind : {"addresses", "notReadyAddresses"})
                 for (const json::value& address : array_field(subset, kind)) add(address, out);
         std::ranges::sort(out.candidates, {}, &Candidate::name);
@@ -201,13 +198,11 @@ private:
     DiscoveryResult<json::value> ask(
         std::string_view group, std::string_view path, std::string_view kind) {
         const std::string what = fmt::format("kubernetes: {} of the service", kind);
-        DiscoveryResult<HttpRequest> request = prepare("GET", group, path);
-        if (request.has_error()) return std::move(request).error();
-        DiscoveryResult<HttpResponse> response = http_.perform(*request);
-        if (response.has_error()) return std::move(response).error();
-        if (!response->ok()) return fault_of(what, *response);
-        std::optional<json::value> body = response->json();
-        if (!body || string_field(*body, "kind") != kind) return nonsense(what, *response);
+        LVT_TRY_ASSIGN(HttpRequest request, prepare("GET", group, path));
+        LVT_TRY_ASSIGN(HttpResponse response, http_.perform(request));
+        if (!response.ok()) return fault_of(what, response);
+        std::optional<json::value> body = response.json();
+        if (!body || string_field(*body, "kind") != kind) return nonsense(what, response);
         return *std::move(body);
     }
 
@@ -243,15 +238,13 @@ private:
     /// Tokens are turned over by Kubernetes: the files are read each time.
     DiscoveryResult<HttpRequest> prepare(
         std::string method, std::string_view group, std::string_view path) {
-        DiscoveryResult<std::string> token = content("token_path");
-        if (token.has_error()) return std::move(token).error();
-        DiscoveryResult<std::string> space = content("namespace_path");
-        if (space.has_error()) return std::move(space).error();
-        namespace_ = *space;
+        LVT_TRY_ASSIGN(std::string token, content("token_path"));
+        LVT_TRY_ASSIGN(std::string space, content("namespace_path"));
+        namespace_ = space;
         return HttpRequest{
             .method = std::move(method),
-            .url = fmt::format("{}/{}/namespaces/{}/{}", base_, group, url_escaped(*space), path),
-            .headers = {{"Authorization", "Bearer " + *token}}};
+            .url = fmt::format("{}/{}/namespaces/{}/{}", base_, group, url_escaped(space), path),
+            .headers = {{"Authorization", "Bearer " + token}}};
     }
 
     const Self self_;

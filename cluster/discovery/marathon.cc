@@ -94,19 +94,16 @@ public:
 private:
     /// Each Marathon hands over to its leader.
     DiscoveryResult<PeerList> list_at(const std::string& endpoint) {
-        DiscoveryResult<json::value> answer = ask(endpoint, "");
-        if (answer.has_error()) return std::move(answer).error();
-        const json::value* const app = json_field(*answer, "app");
+        LVT_TRY_ASSIGN(json::value answer, ask(endpoint, ""));
+        const json::value* const app = json_field(answer, "app");
         const std::optional<std::int64_t> instances =
             app ? number_of(*app, "instances") : std::nullopt;
         if (!instances) return transient("marathon: the response describes no app");
-        DiscoveryResult<PeerPort> port = peer_port(*app);
-        if (port.has_error()) return std::move(port).error();
-        DiscoveryResult<json::value> tasks = ask(endpoint, "/tasks");
-        if (tasks.has_error()) return std::move(tasks).error();
-        if (!json_field(*tasks, "tasks")) return transient("marathon: the response lists no tasks");
+        LVT_TRY_ASSIGN(PeerPort port, peer_port(*app));
+        LVT_TRY_ASSIGN(json::value tasks, ask(endpoint, "/tasks"));
+        if (!json_field(tasks, "tasks")) return transient("marathon: the response lists no tasks");
         PeerList out;
-        for (const json::value& task : array_field(*tasks, "tasks")) add(task, *port, out);
+        for (const json::value& task : array_field(tasks, "tasks")) add(task, port, out);
         std::ranges::sort(
             out.candidates, {}, [](const Candidate& one) { return std::tie(one.host, one.port); });
         // While a version replaces another, both run; the app's size is what is wanted of it all the same.

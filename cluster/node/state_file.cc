@@ -28,11 +28,10 @@ std::optional<NodeState> StateFile::load_backup() {
 
 Result<std::optional<NodeState>> StateFile::load(const char* name) {
     const storage::Path path = directory_ / name;
-    const Result<std::optional<Bytes>> bytes = storage::load_file(fs_, path, kBytesMax);
-    if (bytes.has_error()) return bytes.error();
-    if (!*bytes) return std::optional<NodeState>{};
+    LVT_TRY_ASSIGN(const std::optional<Bytes> bytes, storage::load_file(fs_, path, kBytesMax));
+    if (!bytes) return std::optional<NodeState>{};
     LVT_TRY(fs_.sync_directory(directory_.parent_path()));
-    Result<NodeState> state = NodeState::decode(**bytes);
+    Result<NodeState> state = NodeState::decode(*bytes);
     if (state.has_error())
         return Error{
             state.error().kind, fmt::format("{}: {}", path.string(), state.error().message)};

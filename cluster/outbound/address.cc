@@ -82,10 +82,9 @@ std::string address_text(const sockaddr& address) {
 
 Result<std::vector<std::string>> resolve_host(const std::string& host) {
     if (is_address(host)) return std::vector{host};
-    const Result<AddressList> found = look_up(host, 0);
-    if (found.has_error()) return found.error();
+    LVT_TRY_ASSIGN(const AddressList found, look_up(host, 0));
     std::vector<std::string> addresses;
-    for (const addrinfo* one = found->get(); one; one = one->ai_next)
+    for (const addrinfo* one = found.get(); one; one = one->ai_next)
         addresses.push_back(address_text(*one->ai_addr));
     return addresses;
 }

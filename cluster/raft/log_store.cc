@@ -32,9 +32,8 @@ LogStore LogStore::bootstrapped(const Configuration& configuration) {
 }
 
 Result<void> LogStore::replay(ByteView record) {
-    Result<std::vector<LogItem>> items = decode_log_record(record);
-    if (items.has_error()) return std::move(items).error();
-    for (LogItem& item : *items) LVT_TRY(apply(std::move(item)));
+    LVT_TRY_ASSIGN(auto&& items, decode_log_record(record));
+    for (LogItem& item : items) LVT_TRY(apply(std::move(item)));
     return {};
 }
 

@@ -43,9 +43,23 @@ Error error_of(const std::exception& failure, std::string_view context);
 
 }  // namespace lvt
 
-/// Leaves the enclosing function with the error of `expression`, if it has one.
-#define LVT_TRY(expression)                                          \
+/// Leaves the enclosing function with the error of the expression, if it has one.
+#define LVT_TRY(...)                                                 \
     do {                                                             \
-        if (auto lvt_result = (expression); lvt_result.has_error())  \
+        if (auto lvt_result = (__VA_ARGS__); lvt_result.has_error()) \
             return std::move(lvt_result).error();                    \
     } while (false)
+
+/// Like LVT_TRY, but moves the expression's value into `target`, which is a declaration or an
+/// lvalue: `LVT_TRY_ASSIGN(auto file, fs.open(path));`. The result lives to the end of the block, so
+/// `target` may declare a reference. The macro is several statements, so it needs a block's braces.
+#define LVT_TRY_ASSIGN(target, ...) LVT_TRY_ASSIGN_AT(__LINE__, target, __VA_ARGS__)
+
+// This step expands __LINE__ before it becomes part of a name.
+#define LVT_TRY_ASSIGN_AT(line, ...) LVT_TRY_ASSIGN_NUMBERED(line, __VA_ARGS__)
+// NOLINTBEGIN(bugprone-macro-parentheses): a declaration cannot stand in parentheses.
+#define LVT_TRY_ASSIGN_NUMBERED(line, target, ...)                                  \
+    auto lvt_result_##line = (__VA_ARGS__);                                         \
+    if (lvt_result_##line.has_error()) return std::move(lvt_result_##line).error(); \
+    target = std::move(*lvt_result_##line)
+// NOLINTEND(bugprone-macro-parentheses)

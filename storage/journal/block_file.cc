@@ -55,12 +55,12 @@ Result<std::size_t> BlockFile::read(std::uint64_t offset, char* to, std::size_t 
     while (done < size) {
         const std::size_t before = (offset + done) % kBlockBytes;
         const std::size_t asked = std::min(whole_blocks(before + size - done), blocks.size());
-        const Result<std::size_t> got = file_->read(offset + done - before, blocks.data(), asked);
-        if (got.has_error()) return got.error();
-        const std::size_t useful = std::min(*got - std::min(*got, before), size - done);
+        LVT_TRY_ASSIGN(
+            const std::size_t got, file_->read(offset + done - before, blocks.data(), asked));
+        const std::size_t useful = std::min(got - std::min(got, before), size - done);
         std::memcpy(to + done, blocks.data() + before, useful);
         done += useful;
-        if (*got < asked) break;
+        if (got < asked) break;
     }
     return done;
 }
@@ -68,8 +68,7 @@ Result<std::size_t> BlockFile::read(std::uint64_t offset, char* to, std::size_t 
 Result<void> BlockFile::find_tail(std::uint64_t offset) {
     if (std::exchange(end_, std::nullopt) == offset) return {};
     tail_.assign(offset % kBlockBytes, '\0');
-    const Result<std::size_t> got = read(offset - tail_.size(), tail_.data(), tail_.size());
-    if (got.has_error()) return got.error();
+    LVT_TRY(read(offset - tail_.size(), tail_.data(), tail_.size()));
     return {};
 }
 

@@ -78,9 +78,7 @@ void EndMark::advance(Lsn durable) {
 
 Result<void> EndMark::write() {
     if (!file_) {
-        Result<std::unique_ptr<File>> file = fs_.open(directory_ / kName, OpenMode::create);
-        if (file.has_error()) return std::move(file).error();
-        file_ = std::move(*file);
+        LVT_TRY_ASSIGN(file_, fs_.open(directory_ / kName, OpenMode::create));
     }
     return file_->write(0, encode_end_mark(value_));
 }

@@ -126,9 +126,8 @@ Result<void> JournalReader::follow(const Sources& from, Lsn last) {
     if (last <= last_) return {};
     const Lsn after = std::exchange(last_, last);
     return from.commits(after, last, [&](const PlacedCommit& commit) -> Result<void> {
-        const Result<CommitOutline> outline = outline_of(commit);
-        if (outline.has_error()) return outline.error();
-        index_.add(*outline);
+        LVT_TRY_ASSIGN(const CommitOutline& outline, outline_of(commit));
+        index_.add(outline);
         return {};
     });
 }
@@ -145,9 +144,8 @@ Result<void> JournalReader::show(
     const Sources& from, Lsn lsn, MessageEntry& entry, RecoveryVisitor& visitor) {
     SharedBytes first;
     if (entry.body_id != 0) {
-        Result<std::optional<SharedBytes>> piece = read_piece(from, entry.body_id, 0);
-        if (piece.has_error()) return std::move(piece).error();
-        if (*piece) first = std::move(**piece);
+        LVT_TRY_ASSIGN(auto&& piece, read_piece(from, entry.body_id, 0));
+        if (piece) first = std::move(*piece);
         entry.content = first;
     }
     LVT_TRY(visitor.on_message(lsn, entry));
@@ -173,11 +171,9 @@ Result<ColdBatch> JournalReader::read(
             break;
         }
         if (one.body_id != 0) {
-            Result<std::optional<Bytes>> content =
-                read_content(from, one.body_id, one.content_bytes);
-            if (content.has_error()) return std::move(content).error();
-            if (!*content && live()->is_dead({read.queue, seq})) continue;
-            one.message.content = std::move(*content).value_or(Bytes());
+            LVT_TRY_ASSIGN(auto&& content, read_content(from, one.body_id, one.content_bytes));
+            if (!content && live()->is_dead({read.queue, seq})) continue;
+            one.message.content = std::move(content).value_or(Bytes());
         }
         bytes += one.content_bytes;
         batch.messages.push_back(std::move(one.message));
@@ -252,10 +248,9 @@ Result<std::optional<Bytes>> JournalReader::read_content(
     Bytes content;
     content.reserve(bytes);
     for (std::uint32_t part = 0; part < pieces_of(bytes); ++part) {
-        const Result<std::optional<SharedBytes>> piece = read_piece(from, body_id, part);
-        if (piece.has_error()) return piece.error();
-        if (!*piece) return std::optional<Bytes>();
-        content.append(**piece);
+        LVT_TRY_ASSIGN(const std::optional<SharedBytes>& piece, read_piece(from, body_id, part));
+        if (!piece) return std::optional<Bytes>();
+        content.append(*piece);
     }
     if (content.size() == bytes) return std::optional<Bytes>(std::move(content));
     return Error{
@@ -268,9 +263,8 @@ Result<std::optional<SharedBytes>> JournalReader::read_piece(
     std::optional<SharedBytes> found;
     const std::optional<JournalSlice> slice = index_.find_piece(body_id, part);
     if (!slice) {
-        Result<std::optional<Bytes>> retired = from.retired_piece(body_id, part);
-        if (retired.has_error()) return std::move(retired).error();
-        if (*retired) found.emplace(std::move(**retired));
+        LVT_TRY_ASSIGN(auto&& retired, from.retired_piece(body_id, part));
+        if (retired) found.emplace(std::move(*retired));
         return found;
     }
     LVT_TRY(from.slices({&*slice, 1}, [&](const SharedBytes& entries) {

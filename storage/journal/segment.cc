@@ -102,10 +102,9 @@ Result<std::optional<RecordScanner::Record>> RecordScanner::record_at(
     std::uint64_t offset, const Wanted& wanted) {
     const std::optional<Record> nothing;
     if (offset + kRecordHeaderBytes > size_) return nothing;
-    const Result<ByteView> head = window(offset, kRecordHeaderBytes);
-    if (head.has_error()) return head.error();
-    if (head->size() < kRecordHeaderBytes) return nothing;
-    ByteReader in(*head);
+    LVT_TRY_ASSIGN(const ByteView head, window(offset, kRecordHeaderBytes));
+    if (head.size() < kRecordHeaderBytes) return nothing;
+    ByteReader in(head);
     Record record;
     const std::uint32_t crc = in.u32();
     const std::uint32_t length = in.u32();
@@ -121,11 +120,10 @@ Result<std::optional<RecordScanner::Record>> RecordScanner::record_at(
     if (record.header.lsn < wanted.lsn || record.header.synced_lsn < wanted.synced_lsn)
         return nothing;
     if (offset + kRecordHeaderBytes + length > size_) return nothing;
-    const Result<ByteView> all = window(offset, kRecordHeaderBytes + length);
-    if (all.has_error()) return all.error();
-    if (all->size() < kRecordHeaderBytes + length) return nothing;
-    record.payload = all->substr(kRecordHeaderBytes);
-    if (crc != record_crc(all->data(), record.payload)) return nothing;
+    LVT_TRY_ASSIGN(const ByteView all, window(offset, kRecordHeaderBytes + length));
+    if (all.size() < kRecordHeaderBytes + length) return nothing;
+    record.payload = all.substr(kRecordHeaderBytes);
+    if (crc != record_crc(all.data(), record.payload)) return nothing;
     return std::optional<Record>(record);
 }
 
@@ -144,9 +142,8 @@ Result<std::optional<RecordScanner::Record>> RecordScanner::find(const Wanted& w
     };
     std::uint64_t at = offset_;
     while (at + kRecordHeaderBytes <= size_) {
-        const Result<ByteView> got = window(at, std::min(kWindowBytes, size_ - at));
-        if (got.has_error()) return got.error();
-        const Bytes seen(*got);
+        LVT_TRY_ASSIGN(const ByteView got, window(at, std::min(kWindowBytes, size_ - at)));
+        const Bytes seen(got);
         if (seen.size() < kRecordHeaderBytes) break;
         std::uint64_t i = 0;
         for (; i + kRecordHeaderBytes <= seen.size(); i += 8) {

@@ -160,9 +160,8 @@ Result<SegmentLog::SegmentPtr> SegmentLog::create(std::uint64_t size) {
     auto segment = std::make_shared<Segment>();
     segment->path = options_.dir / (kSegmentPrefix + std::to_string(next_file_++));
     segment->size = size;
-    Result<std::unique_ptr<File>> file = fs_.open(segment->path, OpenMode::create);
-    if (file.has_error()) return std::move(file).error();
-    segment->file = std::make_unique<BlockFile>(std::move(*file));
+    LVT_TRY_ASSIGN(auto&& file, fs_.open(segment->path, OpenMode::create));
+    segment->file = std::make_unique<BlockFile>(std::move(file));
     Result<void> made = segment->file->allocate(size);
     if (made.has_value()) made = segment->file->sync();
     if (made.has_value()) made = fs_.sync_directory(options_.dir);

@@ -35,18 +35,16 @@ Result<Lsn> SegmentLog::open(Lsn applied, const Visit& visit) {
     LVT_TRY(fs_.sync_directory(options_.dir));
     Lsn expected{applied.value() + 1};
     for (;;) {
-        Result<Found> found = find_segments();
-        if (found.has_error()) return std::move(found).error();
-        const Result<std::optional<Gap>> gap = replay(*found, applied, expected, visit);
-        if (gap.has_error()) return gap.error();
-        if (gap->has_value()) {
-            LVT_TRY(repair(*found, **gap, applied));
+        LVT_TRY_ASSIGN(auto&& found, find_segments());
+        LVT_TRY_ASSIGN(const std::optional<Gap>& gap, replay(found, applied, expected, visit));
+        if (gap.has_value()) {
+            LVT_TRY(repair(found, *gap, applied));
             continue;
         }
         last_written_ = Lsn{expected.value() - 1};
-        LVT_TRY(go_on(*found, expected));
-        for (SegmentPtr& segment : found->headless) give_back(std::move(segment));
-        for (SegmentPtr& segment : found->segments) {
+        LVT_TRY(go_on(found, expected));
+        for (SegmentPtr& segment : found.headless) give_back(std::move(segment));
+        for (SegmentPtr& segment : found.segments) {
             const bool used = std::find(in_use_.begin(), in_use_.end(), segment) != in_use_.end();
             if (!used) give_back(std::move(segment));
         }
@@ -55,17 +53,15 @@ Result<Lsn> SegmentLog::open(Lsn applied, const Visit& visit) {
 }
 
 Result<SegmentLog::Found> SegmentLog::find_segments() {
-    const Result<std::vector<std::string>> names = fs_.list(options_.dir);
-    if (names.has_error()) return names.error();
+    LVT_TRY_ASSIGN(const std::vector<std::string>& names, fs_.list(options_.dir));
     Found found;
-    for (const std::string& name : *names) {
+    for (const std::string& name : names) {
         const std::uint64_t number = number_of(name);
         if (number == 0) continue;
         next_file_ = std::max(next_file_, number + 1);
-        Result<SegmentPtr> opened = open_segment(options_.dir / name);
-        if (opened.has_error()) return std::move(opened).error();
-        const bool headless = (*opened)->header.generation == 0;
-        (headless ? found.headless : found.segments).push_back(std::move(*opened));
+        LVT_TRY_ASSIGN(auto&& opened, open_segment(options_.dir / name));
+        const bool headless = opened->header.generation == 0;
+        (headless ? found.headless : found.segments).push_back(std::move(opened));
     }
     std::sort(
         found.segments.begin(), found.segments.end(), [](const auto& left, const auto& right) {
@@ -78,19 +74,15 @@ Result<SegmentLog::Found> SegmentLog::find_segments() {
 }
 
 Result<SegmentLog::SegmentPtr> SegmentLog::open_segment(const Path& path) {
-    Result<std::unique_ptr<File>> file = fs_.open(path, OpenMode::existing);
-    if (file.has_error()) return std::move(file).error();
+    LVT_TRY_ASSIGN(auto&& file, fs_.open(path, OpenMode::existing));
     auto segment = std::make_shared<Segment>();
     segment->path = path;
-    segment->file = std::make_unique<BlockFile>(std::move(*file));
-    const Result<std::uint64_t> size = segment->file->size();
-    if (size.has_error()) return size.error();
-    segment->size = *size;
+    segment->file = std::make_unique<BlockFile>(std::move(file));
+    LVT_TRY_ASSIGN(segment->size, segment->file->size());
     segment->sealed = true;
     char octets[kSegmentHeaderBytes];
-    const Result<std::size_t> got = segment->file->read(0, octets, sizeof octets);
-    if (got.has_error()) return got.error();
-    const Result<SegmentHeader> header = decode_segment_header({octets, *got});
+    LVT_TRY_ASSIGN(const std::size_t got, segment->file->read(0, octets, sizeof octets));
+    const Result<SegmentHeader> header = decode_segment_header({octets, got});
     if (header.has_value()) {
         segment->header = *header;
     } else if (header.error().kind == ErrorKind::unsupported) {
@@ -118,26 +110,23 @@ Result<std::optional<SegmentLog::Gap>> SegmentLog::replay(
         if (segment->header.first_lsn >= limits[i] || limits[i] <= needed) continue;
         gap.proof = segment;
         if (segment->header.first_lsn > needed) return std::optional<Gap>(gap);
-        Result<SegmentEnd> end = replay_segment(*segment, limits[i], expected, visit);
-        if (end.has_error()) return std::move(end).error();
-        if (end->next.value() > applied.value() + 1) use(segment, Lsn{end->next.value() - 1});
-        needed = std::max(needed, end->next);
-        gap = {segment, end->offset, end->next, nullptr, 0};
-        found.end = *end;
-        if (end->next == limits[i] || end->closed) continue;
+        LVT_TRY_ASSIGN(auto&& end, replay_segment(*segment, limits[i], expected, visit));
+        if (end.next.value() > applied.value() + 1) use(segment, Lsn{end.next.value() - 1});
+        needed = std::max(needed, end.next);
+        gap = {segment, end.offset, end.next, nullptr, 0};
+        found.end = end;
+        if (end.next == limits[i] || end.closed) continue;
         if (i + 1 < count) {
             gap.proof = found.segments[i + 1];
             return std::optional<Gap>(gap);
         }
-        Result<bool> proven = prove(gap, segment, end->offset, false);
-        if (proven.has_error()) return std::move(proven).error();
-        if (*proven) return std::optional<Gap>(gap);
+        LVT_TRY_ASSIGN(bool proven, prove(gap, segment, end.offset, false));
+        if (proven) return std::optional<Gap>(gap);
     }
     for (const SegmentPtr& segment : found.headless) {
         gap.missing = needed;
-        Result<bool> proven = prove(gap, segment, kSegmentHeaderBytes, true);
-        if (proven.has_error()) return std::move(proven).error();
-        if (*proven) return std::optional<Gap>(gap);
+        LVT_TRY_ASSIGN(bool proven, prove(gap, segment, kSegmentHeaderBytes, true));
+        if (proven) return std::optional<Gap>(gap);
     }
     return std::optional<Gap>();
 }
@@ -153,10 +142,9 @@ Result<SegmentLog::SegmentEnd> SegmentLog::replay_segment(
     RecordScanner scanner(*segment.file, segment.size, segment.header.generation);
     SegmentEnd end{kSegmentHeaderBytes, segment.header.first_lsn, {}, false};
     while (end.next < limit) {
-        const Result<std::optional<RecordScanner::Record>> record = scanner.next();
-        if (record.has_error()) return record.error();
-        if (!record->has_value()) break;
-        const RecordHeader& header = (*record)->header;
+        LVT_TRY_ASSIGN(const std::optional<RecordScanner::Record>& record, scanner.next());
+        if (!record.has_value()) break;
+        const RecordHeader& header = record->header;
         if (header.kind == RecordKind::mark) {
             end.closed = header.lsn.value() + 1 == end.next.value();
             break;
@@ -164,10 +152,10 @@ Result<SegmentLog::SegmentEnd> SegmentLog::replay_segment(
         if (header.lsn != end.next) break;
         while (!end.doubtful.empty() && end.doubtful.front().lsn <= header.synced_lsn)
             end.doubtful.pop_front();
-        end.doubtful.push_back({header.lsn, (*record)->offset});
-        note_place(segment, {header.lsn, (*record)->offset});
+        end.doubtful.push_back({header.lsn, record->offset});
+        note_place(segment, {header.lsn, record->offset});
         if (header.lsn == expected) {
-            LVT_TRY(visit(header.lsn, (*record)->payload));
+            LVT_TRY(visit(header.lsn, record->payload));
             expected = Lsn{expected.value() + 1};
         }
         end.next = Lsn{end.next.value() + 1};
@@ -182,13 +170,12 @@ Result<bool> SegmentLog::prove(
     RecordScanner scanner(*segment->file, segment->size, segment->header.generation, offset);
     for (;;) {
         const Lsn synced = headless ? Lsn{0} : gap.missing;
-        const auto record = scanner.find({Lsn{0}, synced, headless});
-        if (record.has_error()) return record.error();
-        if (!record->has_value()) return false;
-        generation_ = std::max(generation_, (*record)->header.generation);
-        if ((*record)->header.synced_lsn < gap.missing) continue;
+        LVT_TRY_ASSIGN(const auto& record, scanner.find({Lsn{0}, synced, headless}));
+        if (!record.has_value()) return false;
+        generation_ = std::max(generation_, record->header.generation);
+        if (record->header.synced_lsn < gap.missing) continue;
         gap.proof = segment;
-        gap.proof_offset = (*record)->offset;
+        gap.proof_offset = record->offset;
         return true;
     }
 }
@@ -206,20 +193,18 @@ Result<void> SegmentLog::go_on(const Found& found, Lsn expected) {
     if (end.closed) {
         RecordScanner behind(
             file, newest->size, newest->header.generation, end.offset + kRecordHeaderBytes);
-        const auto stale = behind.find({});
-        if (stale.has_error()) return stale.error();
-        if (stale->has_value()) LVT_TRY(clear(*newest, end.offset));
+        LVT_TRY_ASSIGN(const auto& stale, behind.find({}));
+        if (stale.has_value()) LVT_TRY(clear(*newest, end.offset));
     } else {
-        Result<std::vector<Commit>> doubtful = read_doubtful(*newest, end);
-        if (doubtful.has_error()) return std::move(doubtful).error();
+        LVT_TRY_ASSIGN(auto&& doubtful, read_doubtful(*newest, end));
         // Records that were never synced may be behind, and would count behind new ones.
         LVT_TRY(file.truncate(end.offset));
         std::uint64_t room = kSegmentHeaderBytes;
-        for (const Commit& commit : *doubtful) room += record_room(commit.record.size());
+        for (const Commit& commit : doubtful) room += record_room(commit.record.size());
         Result<SegmentPtr> next = create(std::max(next_segment_bytes(), room));
-        if (next.has_value()) return move_on(newest, std::move(*next), *doubtful);
+        if (next.has_value()) return move_on(newest, std::move(*next), doubtful);
         if (next.error().kind != ErrorKind::no_space) return std::move(next).error();
-        LVT_TRY(write_anew(*newest, end, *doubtful));
+        LVT_TRY(write_anew(*newest, end, doubtful));
     }
     LVT_TRY(file.sync_data());
     if (in_use_.empty() || in_use_.back() != newest) use(newest, last_written_);
@@ -236,16 +221,15 @@ Result<std::vector<SegmentLog::Commit>> SegmentLog::read_doubtful(
     RecordScanner scanner(
         *segment.file, end.offset, segment.header.generation, end.doubtful.front().offset);
     while (scanner.offset() < end.offset) {
-        const auto record = scanner.next();
-        if (record.has_error()) return record.error();
+        LVT_TRY_ASSIGN(const auto& record, scanner.next());
         // The kernel may have dropped pages since they were replayed, and what it reads then is what the disk has.
-        if (!record->has_value()) {
+        if (!record.has_value()) {
             return Error{
                 ErrorKind::io,
                 "the end of " + segment.path.string() +
                     " changed while it was read: its last sync had failed; start again"};
         }
-        out.push_back({(*record)->header.lsn, Bytes((*record)->payload)});
+        out.push_back({record->header.lsn, Bytes(record->payload)});
     }
     return out;
 }
@@ -256,9 +240,7 @@ Result<void> SegmentLog::move_on(
     const SegmentPtr& last, SegmentPtr next, std::span<const Commit> doubtful) {
     const Lsn first = doubtful.empty() ? Lsn{last_written_.value() + 1} : doubtful.front().lsn;
     if (std::erase(in_use_, last) > 0) bytes_in_use_ -= last->size;
-    const Result<std::uint64_t> size = last->file->size();
-    if (size.has_error()) return size.error();
-    last->size = *size;
+    LVT_TRY_ASSIGN(last->size, last->file->size());
     if (last->header.first_lsn < first) use(last, Lsn{first.value() - 1});
     next->header = SegmentHeader{++generation_, first};
     next->sealed = false;
@@ -277,8 +259,7 @@ Result<void> SegmentLog::write_anew(
     if (!doubtful.empty()) {
         const std::uint64_t offset = end.doubtful.front().offset;
         Bytes octets(end.offset - offset, '\0');
-        const Result<std::size_t> got = segment.file->read(offset, octets.data(), octets.size());
-        if (got.has_error()) return got.error();
+        LVT_TRY(segment.file->read(offset, octets.data(), octets.size()));
         LVT_TRY(write_to(segment, offset, octets));
     }
     return segment.file->truncate(segment.size);

@@ -65,12 +65,11 @@ Result<void> SegmentLog::read(Lsn after, Lsn last, const CommitVisitor& visit) {
             *segment.file, extent.end, segment.header.generation, extent.begin.offset);
         Lsn at = extent.begin.lsn;
         while (at <= extent.last) {
-            const Result<std::optional<RecordScanner::Record>> record = scanner.next();
-            if (record.has_error()) return record.error();
-            if (!record->has_value() || (*record)->header.lsn != at) break;
-            cache_.count_read((*record)->payload.size());
+            LVT_TRY_ASSIGN(const std::optional<RecordScanner::Record>& record, scanner.next());
+            if (!record.has_value() || record->header.lsn != at) break;
+            cache_.count_read(record->payload.size());
             if (at == expected) {
-                LVT_TRY(visit({at, (*record)->offset + kRecordHeaderBytes, (*record)->payload}));
+                LVT_TRY(visit({at, record->offset + kRecordHeaderBytes, record->payload}));
                 expected = Lsn{at.value() + 1};
             }
             at = Lsn{at.value() + 1};
@@ -105,12 +104,11 @@ Result<void> SegmentLog::read(std::span<const JournalSlice> slices, const SliceV
         const std::uint64_t begin = joined.front().offset;
         const auto [buffer, data] =
             SharedBytes::allocate(joined.back().offset + joined.back().bytes - begin);
-        const Result<std::size_t> got = segment->file->read(begin, data, buffer.size());
-        if (got.has_error()) return got.error();
-        cache_.count_read(*got);
+        LVT_TRY_ASSIGN(const std::size_t got, segment->file->read(begin, data, buffer.size()));
+        cache_.count_read(got);
         for (const JournalSlice& slice : joined) {
             const ByteView entries(data + (slice.offset - begin), slice.bytes);
-            if (slice.offset + slice.bytes > begin + *got ||
+            if (slice.offset + slice.bytes > begin + got ||
                 crc32c(slice.crc_before, entries) != slice.crc_after)
                 return unreadable(slice.lsn);
             LVT_TRY(visit(buffer.share(entries)));

@@ -81,20 +81,18 @@ struct SegmentLog::Behind {
 };
 
 Result<void> SegmentLog::repair(const Found& found, const Gap& gap, Lsn applied) {
-    Result<Behind> behind = scan_after_gap(found, gap);
-    if (behind.has_error()) return std::move(behind).error();
+    LVT_TRY_ASSIGN(auto&& behind, scan_after_gap(found, gap));
     const Lsn first = std::max(gap.missing, Lsn{applied.value() + 1});
-    const Lsn last{behind->next.value() - 1};
+    const Lsn last{behind.next.value() - 1};
     // Nothing is lost if the whole gap has been retired, or if only a header is damaged.
     std::optional<Path> permission;
     if (first <= last) {
-        const Result<std::vector<std::string>> names = fs_.list(options_.dir);
-        if (names.has_error()) return names.error();
-        for (const std::string& name : *names)
+        LVT_TRY_ASSIGN(const std::vector<std::string>& names, fs_.list(options_.dir));
+        for (const std::string& name : names)
             if (permits_loss(name, first, last)) permission = options_.dir / name;
-        if (!permission) return describe(found, gap, *behind, first, last);
+        if (!permission) return describe(found, gap, behind, first, last);
     }
-    LVT_TRY(close_gap(found, gap, *behind));
+    LVT_TRY(close_gap(found, gap, behind));
     if (!permission) return {};
     LVT_TRY(fs_.remove(*permission));
     return fs_.sync_directory(options_.dir);
@@ -112,22 +110,17 @@ Result<SegmentLog::Behind> SegmentLog::scan_after_gap(const Found& found, const 
         [&](const SegmentPtr& segment, std::uint64_t begin, bool headless) -> Result<void> {
         RecordScanner scanner(*segment->file, segment->size, segment->header.generation, begin);
         for (;;) {
-            const auto record = scanner.find({gap.missing, Lsn{0}, headless});
-            if (record.has_error()) return record.error();
-            if (!record->has_value()) return {};
-            const RecordHeader& header = (*record)->header;
+            LVT_TRY_ASSIGN(const auto& record, scanner.find({gap.missing, Lsn{0}, headless}));
+            if (!record.has_value()) return {};
+            const RecordHeader& header = record->header;
             const Lsn next{header.lsn.value() + (header.kind == RecordKind::mark ? 1 : 0)};
             if (behind.next != Lsn{} && next >= behind.next) return {};
             // The missing commits must be able to fill the space before this record exactly.
             const std::uint64_t count = next.value() - gap.missing.value();
-            const std::uint64_t room = (*record)->offset - begin;
+            const std::uint64_t room = record->offset - begin;
             if (count == 0 ? room != 0 : room / record_room(kEmptyPayload) < count) continue;
             behind = {
-                next,
-                segment,
-                (*record)->offset,
-                header.generation,
-                published_ms((*record)->payload)};
+                next, segment, record->offset, header.generation, published_ms(record->payload)};
             return {};
         }
     };
@@ -188,9 +181,7 @@ Result<void> SegmentLog::close_gap(const Found& found, const Gap& gap, const Beh
             options_.dir.string() + " cannot be repaired: no segment can hold commits from " +
                 std::to_string(gap.missing.value())};
     }
-    Result<SegmentPtr> made = create(kSegmentHeaderBytes + room);
-    if (made.has_error()) return std::move(made).error();
-    SegmentPtr segment = std::move(*made);
+    LVT_TRY_ASSIGN(SegmentPtr segment, create(kSegmentHeaderBytes + room));
     segment->header = {generation, gap.missing};
     LVT_TRY(fill(*segment, kSegmentHeaderBytes, segment->size, gap.missing, behind.next));
     return write_header(*segment);

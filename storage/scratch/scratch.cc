@@ -145,23 +145,20 @@ void Scratch::serve_write(std::unique_lock<std::mutex>& lock) {
 
 Result<SharedBytes> Scratch::read_page(const Place& place) {
     const auto [bytes, data] = SharedBytes::allocate(place.size);
-    const Result<std::size_t> got = file_->read(place.offset, data, place.size);
-    if (got.has_error()) return got.error();
-    if (*got == place.size && crc32c(0, bytes) == place.crc) return bytes;
+    LVT_TRY_ASSIGN(const std::size_t got, file_->read(place.offset, data, place.size));
+    if (got == place.size && crc32c(0, bytes) == place.crc) return bytes;
     return Error{
         ErrorKind::corrupt,
         fmt::format(
             "{} is damaged: the page at offset {} {}",
             path_.string(),
             place.offset,
-            *got < place.size ? "is truncated" : "has a wrong checksum")};
+            got < place.size ? "is truncated" : "has a wrong checksum")};
 }
 
 Result<void> Scratch::write_at_end(ByteView bytes) {
     if (!file_) {
-        Result<std::unique_ptr<File>> file = fs_.open(path_, OpenMode::create);
-        if (file.has_error()) return std::move(file).error();
-        file_ = std::move(*file);
+        LVT_TRY_ASSIGN(file_, fs_.open(path_, OpenMode::create));
     }
     return file_->write(end_, bytes);
 }

@@ -26,17 +26,14 @@ bool is_mostly_holes(File& file, std::uint64_t size) {
 
 Result<void> Ballast::adopt() {
     const std::lock_guard lock(mutex_);
-    const Result<bool> exists = fs_.exists(path_);
-    if (exists.has_error()) return exists.error();
-    if (!*exists) return {};
-    const Result<std::unique_ptr<File>> file = fs_.open(path_, OpenMode::existing);
-    if (file.has_error()) return file.error();
-    const Result<std::uint64_t> size = (*file)->size();
-    if (size.has_error()) return size.error();
+    LVT_TRY_ASSIGN(const bool exists, fs_.exists(path_));
+    if (!exists) return {};
+    LVT_TRY_ASSIGN(const std::unique_ptr<File> file, fs_.open(path_, OpenMode::existing));
+    LVT_TRY_ASSIGN(const std::uint64_t size, file->size());
     // A copy of the directory may have turned the file into holes. fill() allocates it again.
-    if (is_mostly_holes(**file, *size)) return fs_.remove(path_);
-    if (*size > bytes_) LVT_TRY((*file)->truncate(bytes_));
-    size_ = adopted_ = std::min(*size, bytes_);
+    if (is_mostly_holes(*file, size)) return fs_.remove(path_);
+    if (size > bytes_) LVT_TRY(file->truncate(bytes_));
+    size_ = adopted_ = std::min(size, bytes_);
     wanted_ = std::max(wanted_.load(), adopted_);
     return {};
 }

@@ -156,10 +156,9 @@ Result<ColdBatch> read_cold(
         if (!index->is_dead(target)) {
             std::optional<SharedBytes> content;
             if (message.body) {
-                Result<std::optional<Bytes>> body =
-                    bodies.read(*message.body, message.content_bytes);
-                if (body.has_error()) return std::move(body).error();
-                if (*body) content.emplace(std::move(**body));
+                LVT_TRY_ASSIGN(
+                    std::optional<Bytes> body, bodies.read(*message.body, message.content_bytes));
+                if (body) content.emplace(std::move(*body));
                 // It may have died since.
                 index = live();
                 if (!content && !index->is_dead(target)) content.emplace();

@@ -45,9 +45,7 @@ Result<void> ColdStore::open(bool tolerates_damage) {
     };
     options.wait_for_room = [this](const auto&... wait) { return ledger_.wait_for_room(wait...); };
     LVT_TRY(store_.fs.make_directory(options.dir));
-    Result<std::unique_ptr<ChunkDb>> db = ChunkDb::open(std::move(options));
-    if (db.has_error()) return std::move(db).error();
-    db_ = std::move(*db);
+    LVT_TRY_ASSIGN(db_, ChunkDb::open(std::move(options)));
     cold_ = db_.get();
     return {};
 }
@@ -64,12 +62,10 @@ Result<void> ColdStore::repair_current() {
     const std::string expected = *std::ranges::find_if(*names, is_manifest) + "\n";
     const Path path = directory / "CURRENT";
     if (std::ranges::find(*names, "CURRENT") != names->end()) {
-        const Result<std::unique_ptr<File>> file = store_.fs.open(path, OpenMode::read);
-        if (file.has_error()) return file.error();
+        LVT_TRY_ASSIGN(const std::unique_ptr<File> file, store_.fs.open(path, OpenMode::read));
         std::string found(expected.size() + 1, '\0');
-        const Result<std::size_t> size = (*file)->read(0, found.data(), found.size());
-        if (size.has_error()) return size.error();
-        if (found.substr(0, *size) == expected) return {};
+        LVT_TRY_ASSIGN(const std::size_t size, file->read(0, found.data(), found.size()));
+        if (found.substr(0, size) == expected) return {};
     }
     store_.log.log(LogLevel::warning, "{} was damaged and is written again", path.string());
     return ledger_.with_room([&] { return store_file(store_.fs, path, expected); });
@@ -78,11 +74,10 @@ Result<void> ColdStore::repair_current() {
 Result<void> ColdStore::open_or_repair() {
     Result<void> opened = ledger_.with_room([this] { return open(); });
     const Path permission = store_.options.dir / kTableLossPermission;
-    const Result<bool> permitted = store_.fs.exists(permission);
-    if (permitted.has_error()) return permitted.error();
+    LVT_TRY_ASSIGN(const bool permitted, store_.fs.exists(permission));
     if (opened.has_error()) {
         if (opened.error().kind != ErrorKind::corrupt) return opened;
-        if (!*permitted) {
+        if (!permitted) {
             return Error{
                 ErrorKind::corrupt,
                 fmt::format(
@@ -105,20 +100,18 @@ Result<void> ColdStore::open_or_repair() {
             return Error{opened.error().kind, opened.error().message + advice};
         }
     }
-    return *permitted ? store_.fs.remove(permission) : Result<void>();
+    return permitted ? store_.fs.remove(permission) : Result<void>();
 }
 
 Result<std::optional<StateSnapshot>> ColdStore::load() {
-    const Result<std::optional<Bytes>> applied = db_->get(Space::meta, kMetaApplied);
-    if (applied.has_error()) return applied.error();
-    if (!*applied) return std::optional<StateSnapshot>();
+    LVT_TRY_ASSIGN(const std::optional<Bytes> applied, db_->get(Space::meta, kMetaApplied));
+    if (!applied) return std::optional<StateSnapshot>();
     StateSnapshot snapshot;
-    ByteReader in(**applied);
+    ByteReader in(*applied);
     applied_at_start_ = Lsn{in.u64()};
     snapshot.as_of = Lsn{in.u64()};
-    Result<std::optional<Bytes>> metadata = db_->get(Space::meta, kMetaMetadata);
-    if (metadata.has_error()) return metadata.error();
-    if (*metadata) snapshot.metadata = std::move(**metadata);
+    LVT_TRY_ASSIGN(std::optional<Bytes> metadata, db_->get(Space::meta, kMetaMetadata));
+    if (metadata) snapshot.metadata = std::move(*metadata);
     written_.metadata = std::hash<ByteView>{}(snapshot.metadata);
     LVT_TRY(load_queues(snapshot));
     (void)publish_live(snapshot);
@@ -129,15 +122,14 @@ Result<void> ColdStore::load_queues(StateSnapshot& snapshot) {
     const auto cursor = db_->scan(Space::state, {}, {});
     for (cursor->seek({}); cursor->valid(); cursor->next()) {
         const QueueUid uid{ByteReader(cursor->key()).u64()};
-        Result<StoredQueue> queue = decode_stored_queue(uid, cursor->value());
-        if (queue.has_error()) return std::move(queue).error();
-        if (!queue->lanes.empty()) lanes_.set(uid, std::move(queue->lanes));
-        if (queue->deleted) {
+        LVT_TRY_ASSIGN(StoredQueue queue, decode_stored_queue(uid, cursor->value()));
+        if (!queue.lanes.empty()) lanes_.set(uid, std::move(queue.lanes));
+        if (queue.deleted) {
             events_.on_deleted(uid);
             continue;
         }
         written_.queues[uid] = std::hash<ByteView>{}(cursor->value());
-        snapshot.queues.push_back(std::move(queue->state));
+        snapshot.queues.push_back(std::move(queue.state));
     }
     return cursor->status();
 }

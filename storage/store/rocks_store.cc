@@ -55,19 +55,16 @@ Result<void> RocksStore::open_directory() {
     LVT_TRY(store_.fs.make_directory(store_.options.dir));
     // It may be new although it exists: a process can be killed before it has synced what it made. Others' directories may be closed to us.
     (void)store_.fs.sync_directory(store_.options.dir.parent_path());
-    Result<std::unique_ptr<FileLock>> lock = store_.fs.lock(store_.options.dir / "lock");
-    if (lock.has_error()) return std::move(lock).error();
-    directory_lock_ = std::move(*lock);
+    LVT_TRY_ASSIGN(directory_lock_, store_.fs.lock(store_.options.dir / "lock"));
     const Path path = store_.options.dir / "FORMAT";
-    const Result<std::optional<Bytes>> format = load_file(store_.fs, path, 256);
-    if (format.has_error()) return format.error();
-    if (!*format || **format == kFormat) ballast_.balance_inodes();
-    if (!*format) return store_file(store_.fs, path, kFormat);
-    if (**format == kFormat) {
+    LVT_TRY_ASSIGN(const std::optional<Bytes> format, load_file(store_.fs, path, 256));
+    if (!format || *format == kFormat) ballast_.balance_inodes();
+    if (!format) return store_file(store_.fs, path, kFormat);
+    if (*format == kFormat) {
         StoreCopy::clean(store_.options.dir);
         return ballast_.adopt();
     }
-    if (!names_a_format(**format)) {
+    if (!names_a_format(*format)) {
         return Error{
             ErrorKind::corrupt,
             path.string() +
@@ -78,15 +75,14 @@ Result<void> RocksStore::open_directory() {
         ErrorKind::unsupported,
         "the data directory " + store_.options.dir.string() +
             " was written by another version of leveret: " + path.string() + " says \"" +
-            (*format)->substr(0, (*format)->find('\n')) + "\", this build knows format 1"};
+            format->substr(0, format->find('\n')) + "\", this build knows format 1"};
 }
 
 Result<Lsn> RocksStore::recover(RecoveryVisitor& visitor) {
     LVT_TRY(open_directory());
     LVT_TRY(cold_.repair_current());
-    const Result<bool> cold = ChunkDb::exists(store_.fs, store_.options.dir / "store");
-    if (cold.has_error()) return cold.error();
-    if (*cold) {
+    LVT_TRY_ASSIGN(const bool cold, ChunkDb::exists(store_.fs, store_.options.dir / "store"));
+    if (cold) {
         LVT_TRY(cold_.open_or_repair());
         (void)ballast_.count_data(cold_bytes());
         Result<std::optional<StateSnapshot>> snapshot = cold_.load();
@@ -100,7 +96,7 @@ Result<Lsn> RocksStore::recover(RecoveryVisitor& visitor) {
     }
     Result<Lsn> last = replay(visitor);
     // Only a journal that continues the tables shows that their manifest was whole.
-    if (*cold && (last.has_value() || last.error().kind != ErrorKind::corrupt))
+    if (cold && (last.has_value() || last.error().kind != ErrorKind::corrupt))
         cold_.db()->delete_kept_files();
     return last;
 }

@@ -78,9 +78,8 @@ Result<void> StoreCopier::make(const Copy& wanted, Lsn retired) {
     LVT_TRY(copy.begin());
     // The tables may have a part of the next retirement, as they may after a crash.
     if (ChunkDb* const db = cold_.db()) LVT_TRY(copy.add_chunks(*db));
-    const Result<Lsn> whole_up_to = await_end(wanted);
-    if (whole_up_to.has_error()) return whole_up_to.error();
-    LVT_TRY(copy.add_commits(journal_.log(), {retired, *whole_up_to, journal_.durable()}));
+    LVT_TRY_ASSIGN(const Lsn whole_up_to, await_end(wanted));
+    LVT_TRY(copy.add_commits(journal_.log(), {retired, whole_up_to, journal_.durable()}));
     return copy.finish();
 }
 

@@ -40,10 +40,9 @@ Result<void> StoreCopy::check_cancelled() const {
 
 Result<void> StoreCopy::begin() {
     LVT_TRY(fs_.make_directory(places_.target));
-    const Result<std::vector<std::string>> existing = fs_.list(places_.target);
-    if (existing.has_error()) return existing.error();
-    const auto other = std::ranges::find_if_not(*existing, OwnedEntries::is_made_by_file_system);
-    if (other != existing->end()) {
+    LVT_TRY_ASSIGN(const std::vector<std::string> existing, fs_.list(places_.target));
+    const auto other = std::ranges::find_if_not(existing, OwnedEntries::is_made_by_file_system);
+    if (other != existing.end()) {
         return Error{
             ErrorKind::invalid,
             places_.target.string() + " is not empty ('" + *other +
@@ -69,19 +68,16 @@ Result<void> StoreCopy::add_chunks(ChunkDb& db) {
 }
 
 Result<void> StoreCopy::copy_file(const Path& from, const Path& to, std::uint64_t bytes_max) {
-    Result<std::unique_ptr<File>> source = fs_.open(from, OpenMode::read);
-    if (source.has_error()) return std::move(source).error();
-    Result<std::unique_ptr<File>> copy = fs_.open(to, OpenMode::create);
-    if (copy.has_error()) return std::move(copy).error();
+    LVT_TRY_ASSIGN(std::unique_ptr<File> source, fs_.open(from, OpenMode::read));
+    LVT_TRY_ASSIGN(std::unique_ptr<File> copy, fs_.open(to, OpenMode::create));
     Bytes step(kCopyStepBytes, '\0');
     for (std::uint64_t at = 0;;) {
         LVT_TRY(check_cancelled());
         const std::size_t wanted = std::min<std::uint64_t>(step.size(), bytes_max - at);
-        const Result<std::size_t> got = (*source)->read(at, step.data(), wanted);
-        if (got.has_error()) return got.error();
-        if (*got == 0) return (*copy)->sync();
-        LVT_TRY((*copy)->write(at, ByteView(step).substr(0, *got)));
-        at += *got;
+        LVT_TRY_ASSIGN(const std::size_t got, source->read(at, step.data(), wanted));
+        if (got == 0) return copy->sync();
+        LVT_TRY(copy->write(at, ByteView(step).substr(0, got)));
+        at += got;
     }
 }
 
@@ -91,16 +87,15 @@ Result<void> StoreCopy::add_commits(SegmentLog& log, Commits commits) {
     options.dir = places_.target / "journal";
     options.segment_bytes = std::clamp(log.bytes(), std::uint64_t{1} << 20, kSegmentBytes);
     SegmentLog copy(fs_, std::move(options));
-    const Result<Lsn> begun = copy.open(after, [](Lsn, ByteView) -> Result<void> { return {}; });
-    if (begun.has_error()) return begun.error();
+    LVT_TRY(copy.open(after, [](Lsn, ByteView) -> Result<void> { return {}; }));
     if (commits.last <= after) return {};
     LVT_TRY(log.read(after, commits.last, [&](Lsn lsn, ByteView record) -> Result<void> {
         LVT_TRY(check_cancelled());
-        Result<Bytes> kept = lsn <= commits.whole_up_to ? Bytes(record) : group_entries_of(record);
-        if (kept.has_error()) return std::move(kept).error();
-        if (kept->empty()) return {};
+        LVT_TRY_ASSIGN(
+            Bytes kept, lsn <= commits.whole_up_to ? Bytes(record) : group_entries_of(record));
+        if (kept.empty()) return {};
         last_ = Lsn{last_.value() + 1};
-        const SegmentLog::Commit commit{last_, std::move(*kept)};
+        const SegmentLog::Commit commit{last_, std::move(kept)};
         return copy.write({&commit, 1}, after);
     }));
     if (last_ == after) return {};
@@ -119,11 +114,10 @@ Result<void> StoreCopy::finish() {
 
 Result<std::optional<Lsn>> StoreCopy::copied_up_to(Fs& fs, const Path& data_dir) {
     const Path path = data_dir / kMark;
-    const Result<std::optional<Bytes>> mark = peek_file(fs, path, kMarkBytesMax);
-    if (mark.has_error()) return mark.error();
-    if (!*mark) return std::optional<Lsn>();
+    LVT_TRY_ASSIGN(const std::optional<Bytes> mark, peek_file(fs, path, kMarkBytesMax));
+    if (!mark) return std::optional<Lsn>();
     std::uint64_t last = 0;
-    const Bytes& text = **mark;
+    const Bytes& text = *mark;
     if (text == kUnfinishedLine)
         return Error{
             ErrorKind::invalid,
@@ -135,9 +129,8 @@ Result<std::optional<Lsn>> StoreCopy::copied_up_to(Fs& fs, const Path& data_dir)
 }
 
 Result<bool> StoreCopy::awaits_salvage(Fs& fs, const Path& data_dir) {
-    const Result<std::optional<Bytes>> mark = peek_file(fs, data_dir / kMark, kMarkBytesMax);
-    if (mark.has_error()) return mark.error();
-    return *mark && !(*mark)->ends_with(kSalvagedLine);
+    LVT_TRY_ASSIGN(const std::optional<Bytes> mark, peek_file(fs, data_dir / kMark, kMarkBytesMax));
+    return mark && !mark->ends_with(kSalvagedLine);
 }
 
 Result<void> StoreCopy::mark_salvaged(Fs& fs, const Path& data_dir, Lsn last) {

@@ -46,9 +46,8 @@ JournalReader::Sources StoreReader::sources() {
         Result<std::optional<Bytes>> value =
             db->get(ChunkDb::Space::bodies, body_key({BodyRef::Source::pieces, body_id, part}));
         if (value.has_error() || !*value) return value;
-        const Result<BodyPart> body = decode_body_part(**value);
-        if (body.has_error()) return body.error();
-        return std::optional<Bytes>(Bytes(body->bytes));
+        LVT_TRY_ASSIGN(const BodyPart body, decode_body_part(**value));
+        return std::optional<Bytes>(Bytes(body.bytes));
     };
     return {
         [this](Lsn after, Lsn last, const CommitVisitor& visit) -> Result<void> {
@@ -83,11 +82,10 @@ Result<void> StoreReader::run() {
         const ColdRead read = std::move(reads_.front());
         reads_.pop_front();
         lock.unlock();
-        Result<ColdBatch> batch = find(read);
-        if (batch.has_error()) return std::move(batch).error();
-        batch->is_replay = read.is_replay;
-        batch->purpose = read.purpose;
-        store_.events().on_read(std::move(*batch));
+        LVT_TRY_ASSIGN(ColdBatch batch, find(read));
+        batch.is_replay = read.is_replay;
+        batch.purpose = read.purpose;
+        store_.events().on_read(std::move(batch));
     }
 }
 

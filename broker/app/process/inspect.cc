@@ -40,18 +40,17 @@ Result<int> ask_copy(const InspectArguments& arguments, bool as_json, std::ostre
         return Error{ErrorKind::not_found, "it is not a data directory that this user can read"};
     ScratchStore copy;
     LVT_TRY(copy.create(arguments.directory, arguments.scratch));
-    Result<ApplicationOptions> options = copy.broker_options();
-    if (options.has_error()) return std::move(options).error();
+    LVT_TRY_ASSIGN(ApplicationOptions options, copy.broker_options());
     std::promise<Result<void>> started;
     std::future<Result<void>> outcome = started.get_future();
     std::once_flag once;
     const auto decide = [&](Result<void> result) {
         std::call_once(once, [&] { started.set_value(std::move(result)); });
     };
-    options->control_socket = true;
-    options->on_ready = [&] { decide({}); };
-    options->on_fatal = [&](Error error) { decide(std::move(error)); };
-    const auto application = Application::start(*options);
+    options.control_socket = true;
+    options.on_ready = [&] { decide({}); };
+    options.on_fatal = [&](Error error) { decide(std::move(error)); };
+    const auto application = Application::start(options);
     if (application.has_error()) return application.error();
     LVT_TRY(outcome.get());
     return ask_broker_at(copy.path(), arguments, as_json, out);

@@ -32,13 +32,12 @@ constexpr int kSignalCheckIntervalMs = 100;
 constexpr unsigned kPortsPerBroker = 8;
 
 Result<ReservedPort> listen_for_tests(const TestSettings& service) {
-    const Result<ListenAddress> address = check_test_settings(service);
-    if (address.has_error()) return address.error();
+    LVT_TRY_ASSIGN(const ListenAddress address, check_test_settings(service));
     if (!std::ranges::all_of(service.token, [](unsigned char one) {
             return std::isalnum(one) != 0 || one == '-' || one == '_';
         }))
         return Error{ErrorKind::invalid, "--token: expected letters, digits, '-' and '_'"};
-    Result<ReservedPort> port = ReservedPort::reserve(*address);
+    Result<ReservedPort> port = ReservedPort::reserve(address);
     if (port.has_error()) return port;
     if (::fcntl(port->socket(), F_SETFL, O_NONBLOCK) != 0 ||
         ::listen(port->socket(), SOMAXCONN) != 0)
@@ -46,7 +45,7 @@ Result<ReservedPort> listen_for_tests(const TestSettings& service) {
     fmt::print(
         "LEVERET_KIT_URL=leveret://{}@{}\n",
         service.token,
-        local_authority(address->host, port->port()));
+        local_authority(address.host, port->port()));
     (void)std::fflush(stdout);
     return port;
 }

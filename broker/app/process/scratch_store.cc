@@ -34,10 +34,9 @@ Result<ApplicationOptions> ScratchStore::broker_options() {
     sources.machine = measure_machine();
     sources.ephemeral = true;
     sources.set = {{"data_dir", path().string()}, {"listeners.tcp", "none"}};
-    Result<Config> config = load_config(sources);
-    if (config.has_error()) return std::move(config).error();
+    LVT_TRY_ASSIGN(Config config, load_config(sources));
     ApplicationOptions options;
-    options.config = std::move(*config);
+    options.config = std::move(config);
     options.log = &log_;
     options.is_embedded = true;
     options.isolated = true;

@@ -29,10 +29,10 @@ constexpr std::uint64_t kGapsBytesMax = std::uint64_t{256} * 1024 * 1024;
 /// Returns what `ctl backup` has recorded, or an empty object if it found no gaps.
 Result<json::object> read_gaps(const std::filesystem::path& backup) {
     storage::PosixFs files;
-    const auto text = storage::peek_file(files, backup / kBackupGapsFile, kGapsBytesMax);
-    if (text.has_error()) return text.error();
-    if (!*text) return json::object();
-    json::value gaps = parse_nested_json(**text);
+    LVT_TRY_ASSIGN(
+        const auto text, storage::peek_file(files, backup / kBackupGapsFile, kGapsBytesMax));
+    if (!text) return json::object();
+    json::value gaps = parse_nested_json(*text);
     if (gaps.is_object()) return std::move(gaps.get_object());
     return Error{ErrorKind::corrupt, fmt::format("'{}' is damaged", kBackupGapsFile)};
 }
@@ -94,18 +94,16 @@ Result<void> check_marks(const std::filesystem::path& backup) {
 /// Opens a copy as a broker does, but without ports.
 Result<json::object> open_copy(const VerifyArguments& arguments) {
     LVT_TRY(check_marks(arguments.backup));
-    const Result<json::object> gaps = read_gaps(arguments.backup);
-    if (gaps.has_error()) return gaps.error();
+    LVT_TRY_ASSIGN(const json::object gaps, read_gaps(arguments.backup));
     ScratchStore copy;
     LVT_TRY(copy.create(arguments.backup, arguments.scratch));
-    Result<ApplicationOptions> options = copy.broker_options();
-    if (options.has_error()) return std::move(options).error();
-    NodeParts node(std::move(*options), [](const Error&) {});
+    LVT_TRY_ASSIGN(ApplicationOptions options, copy.broker_options());
+    NodeParts node(std::move(options), [](const Error&) {});
     LVT_TRY(node.make_core(1));
-    if (const auto recovered = node.recover(); recovered.has_error()) return recovered.error();
+    LVT_TRY(node.recover());
     if (const auto problems = node.storage_watch->problems(); !problems.empty())
         return Error{ErrorKind::corrupt, problems.front()};
-    return describe_contents(node.core->topology(), *gaps);
+    return describe_contents(node.core->topology(), gaps);
 }
 
 }  // namespace

@@ -183,9 +183,8 @@ private:
 
     Result<void> mark_without_logs() const {
         storage::PosixFs files;
-        const auto last = storage::StoreCopy::copied_up_to(files, target_);
-        if (last.has_error()) return last.error();
-        return storage::StoreCopy::mark_salvaged(files, target_, last->value_or(storage::Lsn{}));
+        LVT_TRY_ASSIGN(const auto last, storage::StoreCopy::copied_up_to(files, target_));
+        return storage::StoreCopy::mark_salvaged(files, target_, last.value_or(storage::Lsn{}));
     }
 
     void reply(const Result<void>& made) {
@@ -231,7 +230,7 @@ void make_backup(const CallPtr& call) {
 }
 
 constexpr Endpoint kBackupRoutes[] = {
-    {Verb::post, "/ctl/backup", Access::socket, make_backup},
+    {http::Verb::post, "/ctl/backup", Access::socket, make_backup},
 };
 
 }  // namespace

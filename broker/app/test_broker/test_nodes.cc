@@ -105,9 +105,7 @@ Result<void> TestNodes::open(const TestSettings& settings, const TestFiles& file
     }
     for (unsigned i = 0; i < size(); ++i) {
         Node& node = *nodes_[i];
-        Result<Config> config = test_node_config(settings, network_.host(), i, peers);
-        if (config.has_error()) return std::move(config).error();
-        node.config = std::move(*config);
+        LVT_TRY_ASSIGN(node.config, test_node_config(settings, network_.host(), i, peers));
         node.is_embedded = settings.is_embedded;
         if (settings.tls) use_tls(node.config, files);
         node.status.ctl_dir = files.make_directory(i).string();
@@ -180,10 +178,9 @@ Result<void> TestNodes::launch(unsigned index) {
         changed_.notify_all();
     };
     for (const ReservedPort& port : node.ports) port.set_shared(true);
-    Result<std::unique_ptr<Application>> started = Application::start(options);
-    if (started.has_error()) return std::move(started).error();
+    LVT_TRY_ASSIGN(std::unique_ptr<Application> started, Application::start(options));
     const std::lock_guard lock(mutex_);
-    node.application = std::move(*started);
+    node.application = std::move(started);
     node.status.name = node.application->config().node_name;
     node.status.amqp_url = network_.public_url(local_amqp_url(*node.application));
     return {};

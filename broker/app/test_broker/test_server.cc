@@ -60,9 +60,8 @@ public:
         const auto on_fatal = [this](const Error& error) {
             log_.log(LogLevel::critical, "the test kit's server stops: {}", error.message);
         };
-        const Result<ReservedPort> reserved = network_.reserve(address);
-        if (reserved.has_error()) return reserved.error();
-        const std::uint16_t port = reserved->port();
+        LVT_TRY_ASSIGN(const ReservedPort reserved, network_.reserve(address));
+        const std::uint16_t port = reserved.port();
         ports_.listener = {address.host, port};
         service_ = std::make_unique<HttpService>(
             HttpService::Parts{config, loop_, clock_, log_, on_fatal},
@@ -153,16 +152,14 @@ private:
 };
 
 Result<std::unique_ptr<TestServer>> TestServer::start(const TestSettings& settings, LogSink& log) {
-    const Result<ListenAddress> address = check_test_settings(settings);
-    if (address.has_error()) return address.error();
+    LVT_TRY_ASSIGN(const ListenAddress address, check_test_settings(settings));
     // The profile is read from the configuration as the test has given it.
     TestSettings lenient = settings;
     lenient.strict = false;
-    const Result<Config> config = test_node_config(lenient, address->host, 0, {});
-    if (config.has_error()) return config.error();
-    LVT_TRY(check_definition_files(config->load_definitions));
-    auto parts = std::make_unique<Parts>(settings, address->host, *config, log);
-    LVT_TRY(parts->open(settings, *address));
+    LVT_TRY_ASSIGN(const Config config, test_node_config(lenient, address.host, 0, {}));
+    LVT_TRY(check_definition_files(config.load_definitions));
+    auto parts = std::make_unique<Parts>(settings, address.host, config, log);
+    LVT_TRY(parts->open(settings, address));
     return std::unique_ptr<TestServer>(new TestServer(std::move(parts)));
 }
 

@@ -220,9 +220,8 @@ Result<void> finish_prometheus(Draft& draft, const SettingMap& settings, bool ep
 Result<void> finish_features(Draft& draft, SettingMap& settings, bool ephemeral) {
     for (const Feature* const one : features()) {
         if (one->finish_config) {
-            Result<std::vector<Setting>> defaults = one->finish_config(draft.config);
-            if (defaults.has_error()) return std::move(defaults).error();
-            for (const Setting& setting : *defaults) settings.try_emplace(setting.key, setting);
+            LVT_TRY_ASSIGN(std::vector<Setting> defaults, one->finish_config(draft.config));
+            for (const Setting& setting : defaults) settings.try_emplace(setting.key, setting);
         }
         if (one->has_http_ports)
             LVT_TRY(finish_http_ports(draft, settings, std::string(one->name), ephemeral));

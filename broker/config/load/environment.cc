@@ -29,11 +29,10 @@ public:
         // What RabbitMQ's nodes know each other by.
         LVT_TRY(copy_or_file("RABBITMQ_ERLANG_COOKIE", "cluster.secret"));
         node_name();
-        Result<TlsVariables> tls = read_tls_variables(environment_);
-        if (tls.has_error()) return std::move(tls).error();
-        for (Assignment& one : tls->amqp) out_.assignments.push_back(std::move(one));
-        out_.management_tls = std::move(tls->http);
-        out_.management_tls_is_named = tls->http_is_named;
+        LVT_TRY_ASSIGN(TlsVariables tls, read_tls_variables(environment_));
+        for (Assignment& one : tls.amqp) out_.assignments.push_back(std::move(one));
+        out_.management_tls = std::move(tls.http);
+        out_.management_tls_is_named = tls.http_is_named;
         // A port that is asked for beside them is open without TLS.
         listener();
         data_dir();

@@ -340,18 +340,17 @@ void take_erlang_term(const std::string& path, const ErlangTerm& value, ErlangSe
 }
 
 Result<ErlangSettings> read_erlang_config(std::string_view text) {
-    const Result<ErlangTerm> all = parse_erlang_term(text);
-    if (all.has_error()) return all.error();
+    LVT_TRY_ASSIGN(const ErlangTerm all, parse_erlang_term(text));
     const auto is_application = [](const ErlangTerm& one) {
         return one.is_pair() && one.items[1].kind == Kind::list;
     };
-    if (all->kind != Kind::list) {
+    if (all.kind != Kind::list) {
         return Error{
             ErrorKind::invalid,
-            fmt::format("{}: expected a list of applications: [{{rabbit, [...]}}].", all->line)};
+            fmt::format("{}: expected a list of applications: [{{rabbit, [...]}}].", all.line)};
     }
     ErlangSettings out;
-    for (const ErlangTerm& application : all->items) {
+    for (const ErlangTerm& application : all.items) {
         if (!is_application(application))
             return Error{
                 ErrorKind::invalid,

@@ -33,9 +33,8 @@ Result<void> read_config_file(const std::filesystem::path& file, Level level, Fi
     Result<std::string> text = read_text_file(file, kConfBytesMax);
     if (text.has_error()) return Error{ErrorKind::invalid, text.error().message};
     if (level == Level::terms || is_erlang_config(*text)) return read_terms(file, *text, out);
-    Result<std::vector<ConfLine>> lines = parse_conf(*text, file.string());
-    if (lines.has_error()) return std::move(lines).error();
-    for (ConfLine& line : *lines)
+    LVT_TRY_ASSIGN(std::vector<ConfLine> lines, parse_conf(*text, file.string()));
+    for (ConfLine& line : lines)
         out.assignments.push_back(
             {std::move(line.key),
              std::move(line.value),

@@ -47,18 +47,18 @@ private:
     Result<void> build() {
         config().warnings = sources_.warnings;
         config().memory_total_bytes = sources_.machine.memory_bytes;
-        Result<EnvironmentSettings> environment =
-            read_environment(sources_.environment, sources_.machine.host_name);
-        if (environment.has_error()) return std::move(environment).error();
-        LVT_TRY(collect(*environment));
+        LVT_TRY_ASSIGN(
+            EnvironmentSettings environment,
+            read_environment(sources_.environment, sources_.machine.host_name));
+        LVT_TRY(collect(environment));
         LVT_TRY(assign_all());
         report_overrides(given_, config().warnings);
         stay_with_earlier_data();
         if (sources_.only_locates) return {};
-        if (environment->encrypts_links.empty()) LVT_TRY(imply_cluster_listener());
-        const auto links = links_listener(draft_, settings_, environment->encrypts_links);
-        if (links.has_error()) return links.error();
-        if (*links) LVT_TRY(assign(**links));
+        if (environment.encrypts_links.empty()) LVT_TRY(imply_cluster_listener());
+        LVT_TRY_ASSIGN(
+            const auto links, links_listener(draft_, settings_, environment.encrypts_links));
+        if (links) LVT_TRY(assign(*links));
         LVT_TRY(advertise());
         LVT_TRY(resolve_login_chains(draft_, settings_));
         finish_passwords(draft_, settings_);
@@ -327,9 +327,8 @@ private:
             draft_.default_user_tags.begin(), draft_.default_user_tags.end());
         if (draft_.linger) config().tcp.linger_s = draft_.linger_timeout_s;
         if (config().channel_max == 0) config().channel_max = 65535;
-        const Result<PluginNames> plugins = finish_deployment(draft_, settings_, sources_);
-        if (plugins.has_error()) return plugins.error();
-        LVT_TRY(finish_protocols(draft_, *plugins, sources_.ephemeral));
+        LVT_TRY_ASSIGN(const PluginNames plugins, finish_deployment(draft_, settings_, sources_));
+        LVT_TRY(finish_protocols(draft_, plugins, sources_.ephemeral));
         finish_management_listeners();
         finish_identity();
         finish_limits();

@@ -86,14 +86,12 @@ void warn_of_unused_backends(Config& config) {
 }  // namespace
 
 Result<void> resolve_login_chains(Draft& draft, const SettingMap& settings) {
-    auto chain = resolved_chain(draft.auth_backends, draft, settings);
-    if (chain.has_error()) return chain.error();
-    auto http_chain = resolved_chain(draft.http_auth_backends, draft, settings);
-    if (http_chain.has_error()) return http_chain.error();
+    LVT_TRY_ASSIGN(auto chain, resolved_chain(draft.auth_backends, draft, settings));
+    LVT_TRY_ASSIGN(auto http_chain, resolved_chain(draft.http_auth_backends, draft, settings));
     LoginConfig& logins = draft.config.logins;
-    if (!std::ranges::all_of(*chain, &ChainEntry::is_internal)) logins.chain = std::move(*chain);
-    if (!logins.chain.empty() || !std::ranges::all_of(*http_chain, &ChainEntry::is_internal))
-        logins.http_chain = std::move(*http_chain);
+    if (!std::ranges::all_of(chain, &ChainEntry::is_internal)) logins.chain = std::move(chain);
+    if (!logins.chain.empty() || !std::ranges::all_of(http_chain, &ChainEntry::is_internal))
+        logins.http_chain = std::move(http_chain);
     warn_of_unused_backends(draft.config);
     return {};
 }

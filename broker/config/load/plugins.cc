@@ -96,10 +96,9 @@ Result<PluginNames> read_enabled_plugins(const std::filesystem::path& file) {
                 plugins.emplace(one.name);
         return plugins;
     }
-    const Result<std::string> text = read_text_file(file, kPluginsFileBytesMax);
-    if (text.has_error()) return text.error();
-    if (text->find_first_not_of(" \t\r\n") == std::string::npos) return plugins;
-    const Result<ErlangTerm> list = parse_erlang_term(*text);
+    LVT_TRY_ASSIGN(const std::string text, read_text_file(file, kPluginsFileBytesMax));
+    if (text.find_first_not_of(" \t\r\n") == std::string::npos) return plugins;
+    const Result<ErlangTerm> list = parse_erlang_term(text);
     if (list.has_error())
         return Error{ErrorKind::invalid, fmt::format("{}:{}", file.string(), list.error().message)};
     if (list->kind != ErlangTerm::Kind::list ||

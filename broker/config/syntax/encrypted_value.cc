@@ -268,33 +268,30 @@ Result<std::string> encrypted_value(
     const Cipher* const cipher = find(kCiphers, settings.cipher);
     const Hash* const hash = find(kHashes, settings.hash);
     if (!cipher || !hash) return invalid("config_entry_decoder: unknown cipher or hash");
-    Result<std::string> passphrase = passphrase_of(settings);
-    if (passphrase.has_error()) return std::move(passphrase).error();
+    LVT_TRY_ASSIGN(std::string passphrase, passphrase_of(settings));
     const Bytes head = random.bytes(kSaltBytes + kVectorBytes);
     const std::optional<Bytes> sealed = run_cipher(
-        true, head + external_term(secret), *passphrase, *cipher, *hash, settings.iterations);
+        true, head + external_term(secret), passphrase, *cipher, *hash, settings.iterations);
     if (!sealed) return invalid("OpenSSL does not provide this cipher or hash");
     return base64_encoded(head + *sealed);
 }
 
 Result<std::string> decrypted_value(std::string_view base64, const DecoderSettings& settings) {
-    Result<SecretValue> secret = decrypted_secret(base64, settings);
-    if (secret.has_error()) return std::move(secret).error();
-    return std::move(secret->text);
+    LVT_TRY_ASSIGN(SecretValue secret, decrypted_secret(base64, settings));
+    return std::move(secret.text);
 }
 
 Result<SecretValue> decrypted_secret(std::string_view base64, const DecoderSettings& settings) {
     const Cipher* const cipher = find(kCiphers, settings.cipher);
     const Hash* const hash = find(kHashes, settings.hash);
     if (!cipher || !hash) return invalid("config_entry_decoder: unknown cipher or hash");
-    Result<std::string> passphrase = passphrase_of(settings);
-    if (passphrase.has_error()) return std::move(passphrase).error();
+    LVT_TRY_ASSIGN(std::string passphrase, passphrase_of(settings));
     const std::optional<Bytes> sealed = base64_decoded(base64);
     if (!sealed || sealed->size() < kSaltBytes + kVectorBytes + kBlockBytes ||
         sealed->size() % kBlockBytes != 0)
         return invalid("the text after 'encrypted:' is not an encrypted value");
     const std::optional<Bytes> term =
-        run_cipher(false, *sealed, *passphrase, *cipher, *hash, settings.iterations);
+        run_cipher(false, *sealed, passphrase, *cipher, *hash, settings.iterations);
     std::optional<std::string> text = term ? text_of_term(*term) : std::nullopt;
     if (!text)
         return invalid(

@@ -183,9 +183,8 @@ Result<std::vector<MetadataCommand>> read_commands(ByteReader& in, std::string_v
     while (!in.done()) {
         const ByteView bytes = in.long_string();
         if (!in.ok()) return Error{ErrorKind::corrupt, fmt::format("{} cut off", what)};
-        auto command = decode_metadata(bytes);
-        if (command.has_error()) return std::move(command).error();
-        out.push_back(std::move(*command));
+        LVT_TRY_ASSIGN(auto command, decode_metadata(bytes));
+        out.push_back(std::move(command));
     }
     return out;
 }

@@ -32,17 +32,15 @@ Result<std::vector<QueueLogEntry>> QueueLogReader::read_all(ByteView payload) {
 }
 
 Result<QueueLogReader::Head> QueueLogReader::read_head(ByteView first) {
-    const Result<StoredSizes> sizes = measure_message(first, first.size());
-    if (sizes.has_error()) return sizes.error();
-    return Head{sizes->head_bytes, sizes->expires};
+    LVT_TRY_ASSIGN(const StoredSizes& sizes, measure_message(first, first.size()));
+    return Head{sizes.head_bytes, sizes.expires};
 }
 
 Result<void> QueueLogReader::read(const storage::PieceEntry& piece) {
     ++pieces_;
     if (piece.part != 0) return {};
-    const Result<Head> head = read_head(piece.bytes);
-    if (head.has_error()) return head.error();
-    heads_[piece.body_id] = *head;
+    LVT_TRY_ASSIGN(const Head& head, read_head(piece.bytes));
+    heads_[piece.body_id] = head;
     return {};
 }
 

@@ -49,17 +49,15 @@ Result<SnapshotMetadata> decode_snapshot_metadata(ByteView bytes) {
     }
     const std::uint64_t version = in.u64();
     const storage::QueueUid queue_uid_max(in.u64());
-    auto commands = read_commands(in, "metadata");
-    if (commands.has_error()) return commands.error();
-    return SnapshotMetadata{version, queue_uid_max, std::move(*commands)};
+    LVT_TRY_ASSIGN(auto&& commands, read_commands(in, "metadata"));
+    return SnapshotMetadata{version, queue_uid_max, std::move(commands)};
 }
 
 Result<void> Recovery::on_snapshot(storage::StateSnapshot snapshot) {
-    const Result<SnapshotMetadata> metadata = decode_snapshot_metadata(snapshot.metadata);
-    if (metadata.has_error()) return metadata.error();
-    commits_.set_metadata_version(metadata->version);
-    topology_.reserve_queue_uids(metadata->queue_uid_max);
-    for (const MetadataCommand& command : metadata->commands)
+    LVT_TRY_ASSIGN(const SnapshotMetadata& metadata, decode_snapshot_metadata(snapshot.metadata));
+    commits_.set_metadata_version(metadata.version);
+    topology_.reserve_queue_uids(metadata.queue_uid_max);
+    for (const MetadataCommand& command : metadata.commands)
         LVT_TRY(recover_metadata(snapshot.as_of, command));
     for (const storage::QueueState& state : snapshot.queues) {
         if (QueueRecord* const record = topology_.find_record(state.queue))
@@ -106,10 +104,9 @@ Result<void> Recovery::recover_queues(Lsn lsn, const storage::RecordEntry& entry
 
 Result<void> Recovery::recover(Lsn lsn, const storage::MetadataEntry& entry) {
     if (entry.version <= commits_.metadata_version()) return {};
-    const auto command = decode_metadata(entry.command);
-    if (command.has_error()) return command.error();
+    LVT_TRY_ASSIGN(const auto& command, decode_metadata(entry.command));
     commits_.set_metadata_version(entry.version);
-    return recover_metadata(lsn, *command);
+    return recover_metadata(lsn, command);
 }
 
 Result<void> Recovery::recover_metadata(Lsn lsn, const MetadataCommand& command) {

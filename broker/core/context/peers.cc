@@ -134,21 +134,19 @@ Result<void> Peers::on_batch(cluster::NodeId id, ByteView bytes) {
 
 Result<void> Peers::handle_batch(RemoteNode& peer, ByteView bytes) {
     PeerBatchReader reader(bytes, core_.pool);
-    const Result<std::uint64_t> number = reader.number();
-    if (number.has_error()) return number.error();
-    if (*number != ++peer.batches_received)
+    LVT_TRY_ASSIGN(const std::uint64_t number, reader.number());
+    if (number != ++peer.batches_received)
         return Error{
             ErrorKind::corrupt,
-            fmt::format("batch {} arrived instead of {}", *number, peer.batches_received)};
+            fmt::format("batch {} arrived instead of {}", number, peer.batches_received)};
     return handle_items(peer, reader);
 }
 
 Result<void> Peers::handle_items(RemoteNode& peer, PeerBatchReader& reader) {
     PeerItem item;
     while (peer.needed_index <= core_.topology.applied().index) {
-        const Result<bool> found = reader.next(item);
-        if (found.has_error()) return found.error();
-        if (!*found) {
+        LVT_TRY_ASSIGN(const bool found, reader.next(item));
+        if (!found) {
             listener_.on_batch_handled(peer);
             return {};
         }

@@ -443,9 +443,8 @@ void ClusterChanges::delete_queue(QueueEntry& entry) {
 
 Result<void> ClusterChanges::on_installed(std::uint64_t index, ByteView state) {
     if (index <= core_.topology.applied().index) return {};
-    Result<std::vector<MetadataCommand>> commands = commands_towards(state, core_.topology);
-    if (commands.has_error()) return std::move(commands).error();
-    for (MetadataCommand& command : *commands) {
+    LVT_TRY_ASSIGN(std::vector<MetadataCommand> commands, commands_towards(state, core_.topology));
+    for (MetadataCommand& command : commands) {
         ChangeDefinitions one;
         one.commands.push_back(std::move(command));
         (void)definitions_.define_all(one);

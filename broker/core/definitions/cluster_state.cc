@@ -110,10 +110,9 @@ Result<std::vector<MetadataCommand>> commands_towards(ByteView state, const Topo
     const std::uint8_t format = in.u8();
     if (!in.ok() || format != kStateFormat)
         return Error{ErrorKind::unsupported, fmt::format("cluster state of version {}", format)};
-    auto wanted = read_commands(in, "cluster state");
-    if (wanted.has_error()) return std::move(wanted).error();
+    LVT_TRY_ASSIGN(auto wanted, read_commands(in, "cluster state"));
     std::set<Bytes> keys;
-    for (const MetadataCommand& command : *wanted) {
+    for (const MetadataCommand& command : wanted) {
         if (Bytes key = std::visit(KeyOf{}, command); !key.empty()) keys.insert(std::move(key));
     }
     std::vector<MetadataCommand> out;
@@ -125,7 +124,7 @@ Result<std::vector<MetadataCommand>> commands_towards(ByteView state, const Topo
         if (key.empty() || keys.contains(key)) continue;
         if (auto inverse = std::visit(Inverse{}, *command)) out.push_back(std::move(*inverse));
     }
-    std::ranges::move(*wanted, std::back_inserter(out));
+    std::ranges::move(wanted, std::back_inserter(out));
     // The log's marks are for the end, when all of it is there.
     std::stable_partition(out.begin(), out.end(), [](const MetadataCommand& command) {
         return !std::holds_alternative<NoteApplied>(command);

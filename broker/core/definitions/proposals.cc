@@ -46,9 +46,7 @@ Result<ChangeDefinitions> decode_proposal(ByteView bytes) {
         out.require > ChangeDefinitions::Require::present)
         return Error{
             ErrorKind::unsupported, fmt::format("metadata proposal of version {}", format)};
-    auto commands = read_commands(in, "metadata proposal");
-    if (commands.has_error()) return std::move(commands).error();
-    out.commands = std::move(*commands);
+    LVT_TRY_ASSIGN(out.commands, read_commands(in, "metadata proposal"));
     return out;
 }
 

@@ -85,27 +85,25 @@ void encode_message_prefix(const Message& message, char* to) {
 
 Result<StoredSizes> measure_message(ByteView first, std::uint64_t bytes) {
     ByteReader in(first);
-    Result<StoredHead> head = read_head(in);
-    if (head.has_error()) return std::move(head).error();
+    LVT_TRY_ASSIGN(auto&& head, read_head(in));
     StoredSizes sizes;
     sizes.charge = sizeof(Message) + bytes - kMessagePrefixBytes;
-    sizes.head_bytes = head->bytes;
-    sizes.body_bytes = bytes - std::min(bytes, head->bytes);
-    sizes.expires = !in.ok() || !scan_stored_properties(head->parts) || head->parts.expiration_ms;
+    sizes.head_bytes = head.bytes;
+    sizes.body_bytes = bytes - std::min(bytes, head.bytes);
+    sizes.expires = !in.ok() || !scan_stored_properties(head.parts) || head.parts.expiration_ms;
     return sizes;
 }
 
 Result<MessagePtr> decode_message(
     MessagePool& pool, ByteView stored, std::optional<std::uint64_t> stream_offset) {
     ByteReader in(stored);
-    Result<StoredHead> head = read_head(in);
-    if (head.has_error()) return std::move(head).error();
+    LVT_TRY_ASSIGN(auto&& head, read_head(in));
     if (!in.ok()) return Error{ErrorKind::corrupt, "stored message cut off"};
-    if (!scan_stored_properties(head->parts))
+    if (!scan_stored_properties(head.parts))
         return Error{ErrorKind::corrupt, "stored message with malformed properties"};
-    if (!stream_offset) return build_stored(pool, *head, in.rest());
-    const bool hides_bcc = head->flags & kHidesBccFlag;
-    return with_stream_offset(pool, head->parts, in.rest(), hides_bcc, *stream_offset);
+    if (!stream_offset) return build_stored(pool, head, in.rest());
+    const bool hides_bcc = head.flags & kHidesBccFlag;
+    return with_stream_offset(pool, head.parts, in.rest(), hides_bcc, *stream_offset);
 }
 
 MessagePtr decode_malformed_message(MessagePool& pool, ByteView stored) {

@@ -65,7 +65,7 @@ Done charge_consumer(
     const std::uint64_t size = consumer_size(*channel.session, *command.method);
     if (size <= share.bytes()) return {};
     if (!sessions.is_always_admitted(*channel.session)) {
-        if (Done fits = pinned.check_client(size - share.bytes()); fits.has_error()) return fits;
+        LVT_TRY(pinned.check_client(size - share.bytes()));
     }
     pinned.charge_client(share, size - share.bytes());
     return {};
@@ -107,11 +107,10 @@ Done BasicMethods::consume(ChannelState& channel, Consume& command, const Stream
     if (channel.remote) RemoteQueues::consumes_here(channel, command.slot);
     if (method.queue == kReplyTo) return replies_.consume(channel, command);
     if (is_table_name(method.queue)) return consume_table(channel, command);
-    const auto found = queue_methods_.find_readable(channel, method.queue);
-    if (found.has_error()) return found.error();
-    if (is_table_name((*found)->name)) return reserved_table((*found)->name);
-    if (!(*found)->here) return remote_.consume(channel, **found, command);
-    Queue& queue = *(*found)->here;
+    LVT_TRY_ASSIGN(const auto found, queue_methods_.find_readable(channel, method.queue));
+    if (is_table_name(found->name)) return reserved_table(found->name);
+    if (!found->here) return remote_.consume(channel, *found, command);
+    Queue& queue = *found->here;
     if (goes_as_unused(queue) && !resumed)
         return not_found("queue", queue.entry.name, *queue.entry.vhost);
     if (queue.entry.settings.type == QueueType::quorum && channel.credit.limit) {
@@ -122,9 +121,11 @@ Done BasicMethods::consume(ChannelState& channel, Consume& command, const Stream
                 queue.entry.name,
                 queue.entry.vhost->name())};
     }
-    Done valid = check_consume_arguments(
-        method.arguments, queue.entry, channel.session->vhost->name(), core_.options.compatibility);
-    if (valid.has_error()) return valid;
+    LVT_TRY(check_consume_arguments(
+        method.arguments,
+        queue.entry,
+        channel.session->vhost->name(),
+        core_.options.compatibility));
     if (queue.stream) return consume_stream(channel, queue, command, resumed);
     const bool shared = queue.entry.settings.single_active_consumer || !queue.consumers.empty();
     if (queue.has_exclusive_consumer || (method.exclusive && shared)) {
@@ -165,10 +166,9 @@ Done BasicMethods::consume_table(ChannelState& channel, Consume& command) {
 Done BasicMethods::consume_stream(
     ChannelState& channel, Queue& queue, const Consume& command, const StreamPlace* resumed) {
     const amqp::BasicConsume& method = *command.method;
-    auto cursor = streams_.open(channel, queue, method, resumed);
-    if (cursor.has_error()) return std::move(cursor).error();
+    LVT_TRY_ASSIGN(auto cursor, streams_.open(channel, queue, method, resumed));
     Consumer& consumer = add_consumer(channel, queue, command);
-    consumer.cursor = std::move(*cursor);
+    consumer.cursor = std::move(cursor);
     consumer.slow_start = {};
     if (!resumed && sessions_.is_forwarded(*channel.session))
         forwarded_.send_stream_start(consumer);
@@ -339,12 +339,11 @@ void BasicMethods::perform(ChannelState& channel, TakeHeld& command) {
 }
 
 Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
-    const auto found = queue_methods_.find_readable(channel, method.queue);
-    if (found.has_error()) return found.error();
-    if (is_table_name((*found)->name)) return reserved_table((*found)->name);
-    if ((*found)->is_stream) return not_for_streams("basic.get", **found);
-    if (!(*found)->here) return remote_.get(channel, **found, method);
-    Queue& queue = *(*found)->here;
+    LVT_TRY_ASSIGN(const auto found, queue_methods_.find_readable(channel, method.queue));
+    if (is_table_name(found->name)) return reserved_table(found->name);
+    if (found->is_stream) return not_for_streams("basic.get", *found);
+    if (!found->here) return remote_.get(channel, *found, method);
+    Queue& queue = *found->here;
     if (queue.entry.settings.type == QueueType::quorum &&
         queue.entry.settings.single_active_consumer) {
         return AmqpError{

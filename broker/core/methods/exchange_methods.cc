@@ -80,8 +80,7 @@ Done ExchangeMethods::run(ChannelState& channel, const amqp::ExchangeDeclare& me
         return error;
     }
     if (name.empty()) return default_exchange_refused();
-    Done permission = check_right(core_.topology, session, Right::configure, "exchange", name);
-    if (permission.has_error()) return permission;
+    LVT_TRY(check_right(core_.topology, session, Right::configure, "exchange", name));
     if (exchange) return answer(channel, declare);
     if (name.starts_with("amq.")) return reserved_name("exchange", name);
     return make(channel, declare);
@@ -91,16 +90,13 @@ Done ExchangeMethods::make(ChannelState& channel, const amqp::ExchangeDeclare& m
     SessionState& session = *channel.session;
     VirtualHost& vhost = *session.vhost;
     const Bytes& name = method.exchange;
-    const auto alternate =
-        exchange_argument(method.arguments, "alternate-exchange", "exchange", name, vhost.name());
-    if (alternate.has_error()) return alternate.error();
-    Done fed = check_forwarding(core_.topology, session, "exchange", name, *alternate);
-    if (fed.has_error()) return fed;
-    Done valid = check_exchange_arguments(method);
-    if (valid.has_error()) return valid;
-    Done allowed = check_new_exchange(
-        core_.topology, core_.options.rules.limits, vhost.name(), name, method.type);
-    if (allowed.has_error()) return allowed;
+    LVT_TRY_ASSIGN(
+        const auto alternate,
+        exchange_argument(method.arguments, "alternate-exchange", "exchange", name, vhost.name()));
+    LVT_TRY(check_forwarding(core_.topology, session, "exchange", name, alternate));
+    LVT_TRY(check_exchange_arguments(method));
+    LVT_TRY(check_new_exchange(
+        core_.topology, core_.options.rules.limits, vhost.name(), name, method.type));
     PutExchange put{
         vhost.name(),
         name,
@@ -109,8 +105,7 @@ Done ExchangeMethods::make(ChannelState& channel, const amqp::ExchangeDeclare& m
         method.auto_delete,
         method.internal,
         method.arguments};
-    Done fits = core_.pinned.check_definitions(added_size(core_.topology, put));
-    if (fits.has_error()) return fits;
+    LVT_TRY(core_.pinned.check_definitions(added_size(core_.topology, put)));
     return changes_.make<amqp::ExchangeDeclare>(
         channel,
         std::move(put),
@@ -139,8 +134,7 @@ Done ExchangeMethods::run(ChannelState& channel, const amqp::ExchangeDelete& met
             fmt::format(
                 "deletion of system exchange '{}' in vhost '{}' not allowed", name, vhost.name())};
     }
-    Done permission = check_right(core_.topology, session, Right::configure, "exchange", name);
-    if (permission.has_error()) return permission;
+    LVT_TRY(check_right(core_.topology, session, Right::configure, "exchange", name));
     const Exchange* const exchange = vhost.find_exchange(name);
     if (exchange && method.if_unused && !exchange->bindings().empty()) {
         return AmqpError{
@@ -160,9 +154,8 @@ Done ExchangeMethods::check_new_binding(
     if (!binding.to_queue && binding.destination == kEventExchange)
         return reserved_name("exchange", kEventExchange);
     if (source.name() == kEventExchange) {
-        Done allowed = check_event_reader(
-            core_, session, fmt::format("binding to exchange '{}'", kEventExchange));
-        if (allowed.has_error()) return allowed;
+        LVT_TRY(check_event_reader(
+            core_, session, fmt::format("binding to exchange '{}'", kEventExchange)));
     }
     constexpr DeprecatedFeature kWildcards = DeprecatedFeature::many_topic_wildcards;
     if (source.type() == ExchangeType::topic && count_hash_words(binding.routing_key) > 2 &&
@@ -189,9 +182,7 @@ amqp::AmqpResult<std::optional<MetadataCommand>> ExchangeMethods::plan(
     if (to_default || request.source.empty()) return default_exchange_refused();
     // An MQTT session must be able to end a subscription whose permission is withdrawn.
     if (request.bind || !session.traits.stores_state) {
-        const Done read =
-            check_source_right(topology, session, request.source, request.routing_key);
-        if (read.has_error()) return read.error();
+        LVT_TRY(check_source_right(topology, session, request.source, request.routing_key));
     }
     const Exchange* const source = vhost.find_exchange(request.source);
     Destination destination;
@@ -230,22 +221,20 @@ amqp::AmqpResult<std::optional<MetadataCommand>> ExchangeMethods::plan(
     if (valid.has_value())
         valid = check_new_binding(session, *source, std::get<PutBinding>(*command(PutBinding{})));
     if (valid.has_error()) return valid.error();
-    const Done fits = core_.pinned.check_definitions(added_size(topology, *command(PutBinding{})));
-    if (fits.has_error()) return fits.error();
+    LVT_TRY(core_.pinned.check_definitions(added_size(topology, *command(PutBinding{}))));
     return command(PutBinding{});
 }
 
 template <class M, class Ok>
 Done ExchangeMethods::bind(ChannelState& channel, const BindingRequest& request, bool no_wait) {
     core_.client_work.add_route(HeaderIndex::work_of(request.arguments.bytes()));
-    auto command = plan(channel, request);
-    if (command.has_error()) return command.error();
+    LVT_TRY_ASSIGN(auto command, plan(channel, request));
     const auto answer = [this, no_wait](ChannelState& c) -> Done {
         sessions_.reply_unchanged(c, true, no_wait, Ok{});
         return {};
     };
-    if (!*command) return answer(channel);
-    return changes_.make<M>(channel, std::move(**command), answer);
+    if (!command) return answer(channel);
+    return changes_.make<M>(channel, std::move(*command), answer);
 }
 
 Done ExchangeMethods::run(ChannelState& channel, const amqp::ExchangeBind& method) {
@@ -306,8 +295,7 @@ Done ExchangeMethods::run(ChannelState& channel, const amqp::QueueBind& method) 
     if (const auto keys = method.arguments.find(kBindingKeysArgument);
         keys && channel.session->traits.stores_state)
         return bind_all(channel, method, amqp::ArrayView(keys->array().value_or("")));
-    const auto name = resolve_queue_name(channel, method.queue);
-    if (name.has_error()) return name.error();
+    LVT_TRY_ASSIGN(const auto name, resolve_queue_name(channel, method.queue));
     // If the method names neither a queue nor a key, the queue's name is the key.
     const bool by_name = method.queue.empty() && method.routing_key.empty();
     return bind<amqp::QueueBind, amqp::QueueBindOk>(
@@ -315,23 +303,22 @@ Done ExchangeMethods::run(ChannelState& channel, const amqp::QueueBind& method) 
         {true,
          true,
          without_line_ends(method.exchange),
-         without_line_ends(*name),
-         by_name ? *name : method.routing_key,
+         without_line_ends(name),
+         by_name ? name : method.routing_key,
          method.arguments},
         method.no_wait);
 }
 
 Done ExchangeMethods::run(ChannelState& channel, const amqp::QueueUnbind& method) {
-    const auto name = resolve_queue_name(channel, method.queue);
-    if (name.has_error()) return name.error();
+    LVT_TRY_ASSIGN(const auto name, resolve_queue_name(channel, method.queue));
     const bool by_name = method.queue.empty() && method.routing_key.empty();
     return bind<amqp::QueueUnbind, amqp::QueueUnbindOk>(
         channel,
         {false,
          true,
          without_line_ends(method.exchange),
-         without_line_ends(*name),
-         by_name ? *name : method.routing_key,
+         without_line_ends(name),
+         by_name ? name : method.routing_key,
          method.arguments},
         false);
 }

@@ -206,8 +206,7 @@ const Route* Publishing::route(ChannelState& channel, const Message& message) {
 amqp::AmqpResult<Exchange*> Publishing::find_exchange(
     const SessionState& session, const Message& message) {
     Exchange* const exchange = exchange_of(session, message);
-    const Done allowed = check_publisher(core_.topology, session, exchange, message);
-    if (allowed.has_error()) return allowed.error();
+    LVT_TRY(check_publisher(core_.topology, session, exchange, message));
     const ByteView name = message.exchange();
     if (exchange || name.empty()) return exchange;
     return AmqpError{

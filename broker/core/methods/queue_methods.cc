@@ -196,8 +196,7 @@ Done check_forwarding(
     const Topology& topology, const SessionState& session, ByteView kind, ByteView name,
     const std::optional<Bytes>& target) {
     if (!target) return {};
-    Done read = check_right(topology, session, Right::read, kind, name);
-    if (read.has_error()) return read;
+    LVT_TRY(check_right(topology, session, Right::read, kind, name));
     const ByteView to = target->empty() ? ByteView("amq.default") : *target;
     return check_right(topology, session, Right::write, "exchange", to);
 }
@@ -214,16 +213,12 @@ amqp::AmqpResult<QueueEntry*> QueueMethods::find_accessible(ChannelState& channe
 }
 
 amqp::AmqpResult<QueueEntry*> QueueMethods::find_readable(ChannelState& channel, ByteView name) {
-    const auto resolved = resolve_queue_name(channel, name);
-    if (resolved.has_error()) return resolved.error();
-    const Done permission =
-        check_right(core_.topology, *channel.session, Right::read, "queue", *resolved);
-    if (permission.has_error()) return permission.error();
-    auto found = find_accessible(channel, *resolved);
+    LVT_TRY_ASSIGN(const auto resolved, resolve_queue_name(channel, name));
+    LVT_TRY(check_right(core_.topology, *channel.session, Right::read, "queue", resolved));
+    auto found = find_accessible(channel, resolved);
     if (found.has_error() || !has_purpose((*found)->arguments, kEventsPurpose)) return found;
-    const Done allowed = check_event_reader(
-        core_, *channel.session, fmt::format("access to the events in queue '{}'", *resolved));
-    if (allowed.has_error()) return allowed.error();
+    LVT_TRY(check_event_reader(
+        core_, *channel.session, fmt::format("access to the events in queue '{}'", resolved)));
     return found;
 }
 
@@ -255,11 +250,8 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) 
                     queue_type_name(type))};
         declare.queue = generate_queue_name(core_, session);
     }
-    Done permission =
-        check_right(core_.topology, session, Right::configure, "queue", declare.queue);
-    if (permission.has_error()) return permission;
-    Done permitted = check_deprecated(core_, session, declare);
-    if (permitted.has_error()) return permitted;
+    LVT_TRY(check_right(core_.topology, session, Right::configure, "queue", declare.queue));
+    LVT_TRY(check_deprecated(core_, session, declare));
     const QueueEntry* const queue = vhost.find_queue(declare.queue);
     if (!queue) return make(channel, declare);
     if (session.traits.stores_state && queue->persistent && !declare.auto_delete &&
@@ -281,8 +273,7 @@ void QueueMethods::declare_after_deletion(ChannelState& channel, const amqp::Que
 
 Done QueueMethods::change_expiry(
     ChannelState& channel, const QueueEntry& queue, const amqp::QueueDeclare& method) {
-    Done valid = check_queue_arguments(method, queue.name, queue.vhost->name());
-    if (valid.has_error()) return valid;
+    LVT_TRY(check_queue_arguments(method, queue.name, queue.vhost->name()));
     PutQueue put = definition_of(queue);
     // If the queue is deleted meanwhile, the command creates a new one.
     put.uid = {};
@@ -292,10 +283,9 @@ Done QueueMethods::change_expiry(
 }
 
 Done QueueMethods::declare_passive(ChannelState& channel, const amqp::QueueDeclare& method) {
-    const auto found = find_accessible(channel, method.queue);
-    if (found.has_error()) return found.error();
-    Queue* const queue = (*found)->here.get();
-    if (!queue) return remote_.declare(channel, **found, method.no_wait);
+    LVT_TRY_ASSIGN(const auto found, find_accessible(channel, method.queue));
+    Queue* const queue = found->here.get();
+    if (!queue) return remote_.declare(channel, *found, method.no_wait);
     queue_limits_.touch(*queue);
     note_joining(sessions_, *queue, channel, method);
     channel.last_queue = method.queue;
@@ -307,19 +297,16 @@ Done QueueMethods::make(ChannelState& channel, const amqp::QueueDeclare& method)
     SessionState& session = *channel.session;
     VirtualHost& vhost = *session.vhost;
     const Bytes& name = method.queue;
-    Done limit = check_queue_limit(core_.topology, vhost, name);
-    if (limit.has_error()) return limit;
+    LVT_TRY(check_queue_limit(core_.topology, vhost, name));
     Done allowed = check_new_queue(
         core_.topology, core_.options.rules.limits, name, declared_type(method.arguments));
     if (allowed.has_value()) allowed = check_purpose(core_.topology, session, method);
     if (allowed.has_error()) return allowed;
-    const auto dead_letters =
-        exchange_argument(method.arguments, "x-dead-letter-exchange", "queue", name, vhost.name());
-    if (dead_letters.has_error()) return dead_letters.error();
-    Done fed = check_forwarding(core_.topology, session, "queue", name, *dead_letters);
-    if (fed.has_error()) return fed;
-    Done valid = check_queue_arguments(method, name, vhost.name());
-    if (valid.has_error()) return valid;
+    LVT_TRY_ASSIGN(
+        const auto dead_letters,
+        exchange_argument(method.arguments, "x-dead-letter-exchange", "queue", name, vhost.name()));
+    LVT_TRY(check_forwarding(core_.topology, session, "queue", name, dead_letters));
+    LVT_TRY(check_queue_arguments(method, name, vhost.name()));
     PutQueue put{
         vhost.name(),
         name,
@@ -330,8 +317,7 @@ Done QueueMethods::make(ChannelState& channel, const amqp::QueueDeclare& method)
         method.arguments,
         {}};
     put.is_stream = declared_type(put.arguments) == QueueType::stream;
-    Done fits = core_.pinned.check_definitions(added_size(core_.topology, put));
-    if (fits.has_error()) return fits;
+    LVT_TRY(core_.pinned.check_definitions(added_size(core_.topology, put)));
     put.home = placement_for(core_, put);
     // A ChangePipeline skips the answer.
     channel.last_queue = name;
@@ -373,14 +359,13 @@ Done QueueMethods::answer(ChannelState& channel, const amqp::QueueDeclare& metho
 }
 
 Done QueueMethods::run(ChannelState& channel, const amqp::QueuePurge& method) {
-    const auto found = find_readable(channel, method.queue);
-    if (found.has_error()) return found.error();
+    LVT_TRY_ASSIGN(const auto found, find_readable(channel, method.queue));
     // A table holds the state of other clients, such as their sessions.
-    if (const Bytes& name = (*found)->name; is_table_name(name))
+    if (const Bytes& name = found->name; is_table_name(name))
         LVT_TRY(check_right(core_.topology, *channel.session, Right::configure, "queue", name));
-    if ((*found)->is_stream) return not_for_streams("queue.purge", **found);
-    if (!(*found)->here) return remote_.purge(channel, **found, method.no_wait);
-    Queue& queue = *(*found)->here;
+    if (found->is_stream) return not_for_streams("queue.purge", *found);
+    if (!found->here) return remote_.purge(channel, *found, method.no_wait);
+    Queue& queue = *found->here;
     LVT_TRY(check_purgeable(queue));
     if (must_delay_purge(queue, core_.now.monotonic))
         return wait_or_skip(sessions_, channel, queue, method, kNotPurged);
@@ -395,10 +380,9 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueuePurge& method) {
 }
 
 Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
-    const auto name = resolve_queue_name(channel, method.queue);
-    if (name.has_error()) return name.error();
+    LVT_TRY_ASSIGN(const auto name, resolve_queue_name(channel, method.queue));
     SessionState& session = *channel.session;
-    const Bytes stripped = without_line_ends(*name);
+    const Bytes stripped = without_line_ends(name);
     QueueEntry* const entry = session.vhost->find_queue(stripped);
     const bool ends_group = method.reserved_1 == kByGroupMember;
     // A session that stores state deletes its leftovers at each start. There are seldom any, and

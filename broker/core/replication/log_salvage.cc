@@ -49,10 +49,9 @@ LogIndex LogSalvage::Tail::contiguous_end() const {
 }
 
 Result<void> LogSalvage::on_snapshot(storage::StateSnapshot snapshot) {
-    const Result<SnapshotMetadata> metadata = decode_snapshot_metadata(snapshot.metadata);
-    if (metadata.has_error()) return metadata.error();
-    metadata_version_ = metadata->version;
-    for (const MetadataCommand& command : metadata->commands) note_metadata({}, command);
+    LVT_TRY_ASSIGN(const SnapshotMetadata metadata, decode_snapshot_metadata(snapshot.metadata));
+    metadata_version_ = metadata.version;
+    for (const MetadataCommand& command : metadata.commands) note_metadata({}, command);
     return {};
 }
 
@@ -64,10 +63,9 @@ Result<void> LogSalvage::on_commit(Lsn lsn, ByteView record) {
         const auto* const metadata = std::get_if<storage::MetadataEntry>(&entry);
         // Version 0 is the padding of a commit that was lost.
         if (metadata == nullptr || metadata->version == 0) return {};
-        const Result<MetadataCommand> command = decode_metadata(metadata->command);
-        if (command.has_error()) return command.error();
+        LVT_TRY_ASSIGN(const MetadataCommand command, decode_metadata(metadata->command));
         metadata_version_ = std::max(metadata_version_, metadata->version);
-        note_metadata(lsn, *command);
+        note_metadata(lsn, command);
         return {};
     });
 }
@@ -90,19 +88,18 @@ void LogSalvage::note_metadata(Lsn lsn, const MetadataCommand& command) {
 }
 
 Result<void> LogSalvage::replay_group(Lsn lsn, const storage::GroupEntry& group) {
-    Result<std::vector<cluster::LogItem>> items = cluster::decode_log_record(group.record);
-    if (items.has_error()) return std::move(items).error();
+    LVT_TRY_ASSIGN(std::vector<cluster::LogItem> items, cluster::decode_log_record(group.record));
     if (group.group == cluster::kMetadataGroup.value()) {
         // A node writes an empty metadata log before it joins a cluster, and after a salvage. The
         // shard logs before it belong to a cluster that has ended.
-        if (items->size() == 1 && std::holds_alternative<cluster::ResetItem>(items->front())) {
+        if (items.size() == 1 && std::holds_alternative<cluster::ResetItem>(items.front())) {
             for (auto& [shard, tail] : tails_) tail = {.applied = tail.applied};
         }
         return {};
     }
     const NodeId shard{group.group};
     tails_[shard].changed_in = lsn;
-    for (cluster::LogItem& item : *items) {
+    for (cluster::LogItem& item : items) {
         if (auto* const entries = std::get_if<cluster::EntriesItem>(&item))
             add_entries(lsn, shard, std::move(*entries));
         else if (
@@ -185,14 +182,14 @@ Result<std::vector<Bytes>> LogSalvage::salvage(NodeId shard, const Tail& tail) {
             // An earlier version opens a backup without its logs, and then reuses their seqs.
             is_outdated = is_outdated || queue_changed_in_[queue] > tail.changed_in;
         };
-        const Result<Bytes> payload =
+        LVT_TRY_ASSIGN(
+            const Bytes payload,
             storage::filter_entries(entry.payload, [&](const storage::RecordEntry& one) {
                 for_each_queue_in(one, note_queue);
                 return settles || keeps_all_messages(one);
-            });
-        if (payload.has_error()) return payload.error();
+            }));
         storage::RecordWriter record;
-        if (!payload->empty()) record.append(*payload);
+        if (!payload.empty()) record.append(payload);
         record.metadata(++metadata_version_, encode_metadata(note));
         commits.push_back(record.take());
     }

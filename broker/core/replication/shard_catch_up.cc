@@ -70,9 +70,8 @@ Result<void> ShardCatchUp::handle(RemoteNode& source, const PeerMessages& item) 
 /// Puts the payload into this node's next commit.
 Result<void> ShardCatchUp::keep(ByteView payload) {
     if (payload.empty()) return {};
-    Result<std::vector<QueueLogEntry>> changes = reader_.read_all(payload);
-    if (changes.has_error()) return std::move(changes).error();
-    core_.commits.add_agreed(payload, std::move(*changes));
+    LVT_TRY_ASSIGN(std::vector<QueueLogEntry> changes, reader_.read_all(payload));
+    core_.commits.add_agreed(payload, std::move(changes));
     core_.commits.make_at(core_.now.monotonic + core_.options.state_interval);
     return {};
 }

@@ -47,10 +47,9 @@ void ShardLeftovers::on_timer() {
 
 Result<void> ShardLeftovers::handle(const PeerShardState& state) {
     if (state.said.empty()) return {};
-    const Result<std::vector<QueueLogEntry>> changes = QueueLogReader().read_all(state.said);
-    if (changes.has_error()) return changes.error();
+    LVT_TRY_ASSIGN(const std::vector<QueueLogEntry> changes, QueueLogReader().read_all(state.said));
     std::vector<QueueLogEntry> done;
-    for (const QueueLogEntry& one : *changes) {
+    for (const QueueLogEntry& one : changes) {
         const QueueEntry* const queue = core_.topology.find_entry(queue_of(one));
         if (!queue || queue->home != state.shard || !queue->replica) continue;
         // This node lacks later messages. The record must not advance past them, because a copy

@@ -58,8 +58,7 @@ amqp::AmqpResult<std::shared_ptr<StreamCursor>> Streams::open(
     const StreamPlace* resumed) const {
     // A basic.qos since the consumer's start must not end it at a failover.
     if (!resumed) {
-        const auto allowed = check_stream_consumer(channel, queue.entry, method);
-        if (allowed.has_error()) return allowed.error();
+        LVT_TRY(check_stream_consumer(channel, queue.entry, method));
     }
     auto cursor = make_cursor(queue, method, core_.wall_ms());
     if (cursor.has_value() && resumed && resumed->next != 0) {

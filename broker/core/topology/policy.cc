@@ -136,8 +136,8 @@ bool asks_for_copies(const amqp::Table& definition) {
 }
 
 Result<Policy> make_policy(const PutPolicy& command) {
-    auto regex = PermissionPattern::parse(command.pattern.empty() ? ".*" : command.pattern);
-    if (regex.has_error()) return std::move(regex).error();
+    LVT_TRY_ASSIGN(
+        auto regex, PermissionPattern::parse(command.pattern.empty() ? ".*" : command.pattern));
     // A map in RabbitMQ, listed and exported in the order of its keys.
     amqp::Table definition = amqp::sorted_by_name(command.definition.view());
     return Policy{
@@ -145,7 +145,7 @@ Result<Policy> make_policy(const PutPolicy& command) {
         command.apply_to,
         command.priority,
         std::move(definition),
-        *regex,
+        regex,
         command.needs_all_keys};
 }
 

@@ -445,12 +445,11 @@ const VhostDefinitions& Topology::definitions(ByteView vhost) const {
 Result<void> Topology::apply_one(const PutPolicy& command) {
     VirtualHost* const vhost = find_vhost(command.vhost);
     if (!vhost) return {};
-    auto policy = make_policy(command);
-    if (policy.has_error()) return std::move(policy).error();
+    LVT_TRY_ASSIGN(auto policy, make_policy(command));
     VhostDefinitions& all = vhost_definitions_[command.vhost];
     auto& policies = command.of_operator ? all.operator_policies : all.policies;
     const std::optional<Policy> old = policies.take(command.name);
-    refresh_policies(*vhost, policies.add(command.name, std::move(*policy)));
+    refresh_policies(*vhost, policies.add(command.name, std::move(policy)));
     if (old && old->pattern != command.pattern) refresh_policies(*vhost, *old);
     return {};
 }

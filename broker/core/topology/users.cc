@@ -30,11 +30,9 @@ Result<TopicPermissions> make_topic_permissions(
             "{vhost}",
             pattern_quoted(command.vhost)));
     };
-    auto write = parse(command.write);
-    if (write.has_error()) return std::move(write).error();
-    auto read = parse(command.read);
-    if (read.has_error()) return std::move(read).error();
-    return TopicPermissions{command.write, command.read, *write, *read};
+    LVT_TRY_ASSIGN(auto write, parse(command.write));
+    LVT_TRY_ASSIGN(auto read, parse(command.read));
+    return TopicPermissions{command.write, command.read, write, read};
 }
 
 bool matches_for_client(const PermissionPattern& pattern, ByteView client_id, ByteView key) {
@@ -72,13 +70,10 @@ Result<void> Users::apply(const DeleteUser& command) {
 Result<void> Users::apply(const PutPermissions& command) {
     const auto user = users_.find(command.user);
     if (user == users_.end()) return {};
-    auto configure = PermissionPattern::parse(command.configure);
-    if (configure.has_error()) return std::move(configure).error();
-    auto write = PermissionPattern::parse(command.write);
-    if (write.has_error()) return std::move(write).error();
-    auto read = PermissionPattern::parse(command.read);
-    if (read.has_error()) return std::move(read).error();
-    user->second.permissions[command.vhost] = Permissions{*configure, *write, *read};
+    LVT_TRY_ASSIGN(auto configure, PermissionPattern::parse(command.configure));
+    LVT_TRY_ASSIGN(auto write, PermissionPattern::parse(command.write));
+    LVT_TRY_ASSIGN(auto read, PermissionPattern::parse(command.read));
+    user->second.permissions[command.vhost] = Permissions{configure, write, read};
     return {};
 }
 
@@ -91,9 +86,8 @@ Result<void> Users::apply(const DeletePermissions& command) {
 Result<void> Users::apply(const PutTopicPermissions& command) {
     const auto user = users_.find(command.user);
     if (user == users_.end()) return {};
-    auto permissions = make_topic_permissions(command);
-    if (permissions.has_error()) return std::move(permissions).error();
-    user->second.topic_permissions[command.vhost][command.exchange] = std::move(*permissions);
+    LVT_TRY_ASSIGN(auto permissions, make_topic_permissions(command));
+    user->second.topic_permissions[command.vhost][command.exchange] = std::move(permissions);
     return {};
 }
 

@@ -107,9 +107,9 @@ Result<void> QueueMove::open_there() {
 }
 
 Result<void> QueueMove::read_queue_state() {
-    const Result<amqp::Method> answer = connections_.call(connections_.there(), passive_declare());
-    if (answer.has_error()) return answer.error();
-    const auto& state = std::get<amqp::QueueDeclareOk>(*answer);
+    LVT_TRY_ASSIGN(
+        const amqp::Method answer, connections_.call(connections_.there(), passive_declare()));
+    const auto& state = std::get<amqp::QueueDeclareOk>(answer);
     counts_.left = state.message_count;
     consumers_there_ = state.consumer_count;
     return {};

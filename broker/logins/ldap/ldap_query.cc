@@ -150,21 +150,18 @@ std::set<ByteView> LdapQuery::variables() const {
 }
 
 Result<LdapQuery> parse_ldap_query(ByteView text) {
-    const Result<ErlangTerm> term = parse_query_term(text);
-    if (term.has_error()) return term.error();
-    return parse_condition(*term);
+    LVT_TRY_ASSIGN(const ErlangTerm term, parse_query_term(text));
+    return parse_condition(term);
 }
 
 Result<TagQueries> parse_tag_queries(ByteView text) {
-    const Result<ErlangTerm> term = parse_query_term(text);
-    if (term.has_error()) return term.error();
-    if (term->kind != TermKind::list) return not_understood(*term);
+    LVT_TRY_ASSIGN(const ErlangTerm term, parse_query_term(text));
+    if (term.kind != TermKind::list) return not_understood(term);
     TagQueries queries;
-    for (const ErlangTerm& item : term->items) {
+    for (const ErlangTerm& item : term.items) {
         if (!item.is_pair()) return not_understood(item);
-        Result<LdapQuery> query = parse_condition(item.items[1]);
-        if (query.has_error()) return query.error();
-        queries.emplace_back(item.items[0].text, std::move(*query));
+        LVT_TRY_ASSIGN(LdapQuery query, parse_condition(item.items[1]));
+        queries.emplace_back(item.items[0].text, std::move(query));
     }
     return queries;
 }

@@ -134,9 +134,8 @@ Result<std::size_t> LdapSocket::complete_plain(short events, Call call) {
 
 Result<void> LdapSocket::start_tls(
     SharedTlsContext& context, const ClientTls& tls, const std::string& host) {
-    const auto shared = context.get();
-    if (shared.has_error()) return shared.error();
-    ssl_ = SSL_new(shared->get());
+    LVT_TRY_ASSIGN(const auto shared, context.get());
+    ssl_ = SSL_new(shared.get());
     if (!ssl_ || SSL_set_fd(ssl_, fd_) != 1)
         return Error{ErrorKind::io, take_tls_error("no memory for TLS")};
     SSL_set_mode(ssl_, SSL_MODE_RELEASE_BUFFERS);

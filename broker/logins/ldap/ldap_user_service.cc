@@ -197,9 +197,8 @@ private:
             LVT_TRY(bind_as_configured(*settings_.other_bind, "other_bind"));
         } else {
             bind_name_ = bind_name;
-            const Result<bool> is_bound = connection_.bind({bind_name, claimed.password});
-            if (is_bound.has_error()) return is_bound.error();
-            if (!*is_bound) return ldap_refusal("invalid credentials for " + bind_name);
+            LVT_TRY_ASSIGN(const bool is_bound, connection_.bind({bind_name, claimed.password}));
+            if (!is_bound) return ldap_refusal("invalid credentials for " + bind_name);
         }
         if (!*entry) entry = find_entry(variables);
         if (entry.has_error()) return entry.error();
@@ -208,10 +207,9 @@ private:
         Bytes typed = claimed.user;
         // Rules must see one spelling of a DN, also if the directory does not show the entry.
         if (!is_proved && !*entry && bind_name == typed && typed.contains('=')) {
-            const Result<Bytes> bound = connection_.bound_dn();
-            if (bound.has_error()) return bound.error();
-            if (bound->empty() && !is_plain_dn(typed)) return ldap_refusal(Bytes(kOddSpelling));
-            found.dn = typed = comparable_dn(bound->empty() ? typed : *bound);
+            LVT_TRY_ASSIGN(const Bytes bound, connection_.bound_dn());
+            if (bound.empty() && !is_plain_dn(typed)) return ldap_refusal(Bytes(kOddSpelling));
+            found.dn = typed = comparable_dn(bound.empty() ? typed : bound);
         }
         std::optional<Bytes> name = canonical_name(typed, found.values);
         // A client cannot vary the spelling of a name that its certificate proves.
@@ -230,9 +228,8 @@ private:
     Result<ServiceReply> with_tags(Account account) {
         QueryEvaluator evaluator(connection_, variables_of_account(account), settings_.group_base);
         for (const auto& [tag, query] : settings_.tag_queries) {
-            const Result<QueryEvaluator::Truth> truth = evaluator.evaluate(query);
-            if (truth.has_error()) return truth.error();
-            if (*truth == QueryEvaluator::Truth::yes) account.tags.push_back(tag);
+            LVT_TRY_ASSIGN(const QueryEvaluator::Truth truth, evaluator.evaluate(query));
+            if (truth == QueryEvaluator::Truth::yes) account.tags.push_back(tag);
         }
         return ServiceReply{ServiceReply::Verdict::allow, {}, std::move(account)};
     }
@@ -241,9 +238,9 @@ private:
         if (settings_.other_bind) {
             LVT_TRY(bind_as_configured(*settings_.other_bind, "other_bind"));
         } else {
-            const Result<bool> is_bound = connection_.bind({account.bind_name, account.password});
-            if (is_bound.has_error()) return is_bound.error();
-            if (!*is_bound) return ldap_refusal("the password is not valid any more");
+            LVT_TRY_ASSIGN(
+                const bool is_bound, connection_.bind({account.bind_name, account.password}));
+            if (!is_bound) return ldap_refusal("the password is not valid any more");
         }
         LdapVariables variables = variables_of_account(account);
         variables["vhost"] = question.vhost;
@@ -260,9 +257,8 @@ private:
                 if (variables.contains(name)) variables["variable_map." + name] = variables[name];
         }
         QueryEvaluator evaluator(connection_, std::move(variables), settings_.group_base);
-        const auto truth = evaluator.evaluate(query_for(settings_, question));
-        if (truth.has_error()) return truth.error();
-        if (*truth != QueryEvaluator::Truth::yes) return ldap_refusal("the query is not true");
+        LVT_TRY_ASSIGN(const auto truth, evaluator.evaluate(query_for(settings_, question)));
+        if (truth != QueryEvaluator::Truth::yes) return ldap_refusal("the query is not true");
         return ServiceReply{ServiceReply::Verdict::allow};
     }
 
@@ -278,12 +274,11 @@ private:
 }  // namespace
 
 Result<UserService> make_ldap_user_service(const SettingSource& source) {
-    Result<LdapSettings> given = read_ldap_settings(source);
-    if (given.has_error()) return given.error();
+    LVT_TRY_ASSIGN(LdapSettings given, read_ldap_settings(source));
     const Result<const LdapLibrary*> library = ldap_library();
     if (library.has_error())
         return Error{ErrorKind::invalid, "auth_backends: ldap: " + library.error().message};
-    const auto servers = std::make_shared<LdapServers>(**library, std::move(*given));
+    const auto servers = std::make_shared<LdapServers>(**library, std::move(given));
     const LdapSettings& settings = servers->settings();
     UserService service{
         .name = "ldap",

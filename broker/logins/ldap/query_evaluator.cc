@@ -95,9 +95,8 @@ bool QueryEvaluator::lacks_variable(const LdapQuery& query) const {
 }
 
 Result<Truth> QueryEvaluator::has_entry(const DirectorySearch& search) {
-    const Result<SearchResult> found = directory_.search(search);
-    if (found.has_error()) return found.error();
-    return *found ? truth_of(!(*found)->empty()) : Truth::undefined;
+    LVT_TRY_ASSIGN(const SearchResult found, directory_.search(search));
+    return found ? truth_of(!found->empty()) : Truth::undefined;
 }
 
 Result<Truth> QueryEvaluator::is_nested_member(const LdapQuery& query) {
@@ -106,11 +105,12 @@ Result<Truth> QueryEvaluator::is_nested_member(const LdapQuery& query) {
     // Groups may contain each other, so each is searched once.
     std::set<Bytes> seen;
     for (; !members.empty(); members.pop_front()) {
-        const Result<SearchResult> groups = directory_.search(
-            {group_base_, query.scope, equality_filter(query.name, members.front())});
-        if (groups.has_error()) return groups.error();
-        if (!*groups) return Truth::undefined;
-        for (const DirectoryEntry& group : **groups) {
+        LVT_TRY_ASSIGN(
+            const SearchResult groups,
+            directory_.search(
+                {group_base_, query.scope, equality_filter(query.name, members.front())}));
+        if (!groups) return Truth::undefined;
+        for (const DirectoryEntry& group : *groups) {
             if (comparable_dn(group.dn) == wanted) return Truth::yes;
             if (seen.insert(group.dn).second) members.push_back(group.dn);
         }
@@ -145,18 +145,16 @@ Result<Truth> QueryEvaluator::combine(const LdapQuery& query) {
 
 Result<Truth> QueryEvaluator::compare(const LdapQuery& query) {
     const bool is_match = query.kind == LdapQuery::Kind::match;
-    const Result<std::vector<Bytes>> left = strings(query.parts[0], false);
-    if (left.has_error()) return left.error();
-    const Result<std::vector<Bytes>> right = strings(query.parts[1], is_match);
-    if (right.has_error()) return right.error();
+    LVT_TRY_ASSIGN(const std::vector<Bytes> left, strings(query.parts[0], false));
+    LVT_TRY_ASSIGN(const std::vector<Bytes> right, strings(query.parts[1], is_match));
     const LdapQuery& first = query.parts[0];
     const LdapQuery& second = query.parts[1];
     const bool ignores_case =
         is_caseless(first) || (!is_match && (is_caseless(second) || names_the_user(first, second) ||
                                              names_the_user(second, first)));
-    for (const Bytes& one : *right) {
-        const Truth truth = is_match ? matches_any(ignores_case ? "(?i)" + one : one, *left)
-                                     : equals_any(one, *left, ignores_case);
+    for (const Bytes& one : right) {
+        const Truth truth = is_match ? matches_any(ignores_case ? "(?i)" + one : one, left)
+                                     : equals_any(one, left, ignores_case);
         if (truth != Truth::no) return truth;
     }
     return Truth::no;
@@ -165,10 +163,10 @@ Result<Truth> QueryEvaluator::compare(const LdapQuery& query) {
 Result<std::vector<Bytes>> QueryEvaluator::strings(const LdapQuery& query, bool is_regex) {
     if (query.kind == LdapQuery::Kind::string)
         return std::vector{(is_regex ? filled_regex : filled_text)(query.text, variables_)};
-    const Result<SearchResult> found =
-        directory_.search({.base = filled_dn(query.text, variables_), .attribute = query.name});
-    if (found.has_error()) return found.error();
-    return *found && !(*found)->empty() ? (*found)->front().values : std::vector<Bytes>();
+    LVT_TRY_ASSIGN(
+        const SearchResult found,
+        directory_.search({.base = filled_dn(query.text, variables_), .attribute = query.name}));
+    return found && !found->empty() ? found->front().values : std::vector<Bytes>();
 }
 
 }  // namespace lvt::broker

@@ -72,12 +72,11 @@ std::vector<std::string> OAuth2Backend::failures() const {
 }
 
 Result<void> OAuth2Backend::begin(ByteView password, const LoginDone& done) {
-    const Result<Jwt> token = parse_jwt(password);
-    if (token.has_error()) return token.error();
-    const Result<const ResourceServer*> server = find_resource_server(*settings_, *token);
+    LVT_TRY_ASSIGN(const Jwt token, parse_jwt(password));
+    const Result<const ResourceServer*> server = find_resource_server(*settings_, token);
     if (server.has_error()) return server.error();
     const OAuthProvider& provider = settings_->providers.at((*server)->provider);
-    LVT_TRY(check_algorithm(provider, *token));
+    LVT_TRY(check_algorithm(provider, token));
     // A login that waits keeps no parsed claims, which can be many times the token's size. The
     // password stays valid for as long as `done` is kept.
     auto found = [this, password, server = *server, done](const auto& keys) {
@@ -87,21 +86,20 @@ Result<void> OAuth2Backend::begin(ByteView password, const LoginDone& done) {
         if (principal.has_error()) return done({std::nullopt, principal.error().message});
         done({std::move(*principal)});
     };
-    const Bytes& key_id = token->key_id.empty() ? provider.default_key : token->key_id;
+    const Bytes& key_id = token.key_id.empty() ? provider.default_key : token.key_id;
     stores_.at((*server)->provider).find(key_id, password.size(), std::move(found));
     return {};
 }
 
 Result<Principal> OAuth2Backend::finish(
     const Jwt& token, const ResourceServer& server, std::span<const SigningKey* const> keys) {
-    const Result<const SigningKey*> key = check_signature(keys, token);
-    if (key.has_error()) return key.error();
+    LVT_TRY_ASSIGN(const SigningKey* const key, check_signature(keys, token));
     LVT_TRY(check_issuer(
         settings_->providers.at(server.provider),
         stores_.at(server.provider).discovered_issuers(),
         token));
     Result<Principal> principal = principal_of_token(*settings_, server, token, clock_.now().wall);
-    if (principal.has_value()) principal->is_withdrawn = (*key)->is_withdrawn;
+    if (principal.has_value()) principal->is_withdrawn = key->is_withdrawn;
     return principal;
 }
 

@@ -220,22 +220,21 @@ Result<OAuthSettings> parse_oauth_settings(const LoginSettings& given) {
     for (const ResourceServer& server : out.servers) {
         const std::string& name = server.provider;
         if (out.providers.contains(name)) continue;
-        Result<OAuthProvider> provider =
+        LVT_TRY_ASSIGN(
+            OAuthProvider provider,
             name.empty() ? read_provider(root, "auth_oauth2.")
                          : read_provider(
                                root["oauth_providers"][name],
-                               fmt::format("auth_oauth2.oauth_providers.{}.", name));
-        if (provider.has_error()) return std::move(provider).error();
-        out.providers.emplace(name, std::move(*provider));
+                               fmt::format("auth_oauth2.oauth_providers.{}.", name)));
+        out.providers.emplace(name, std::move(provider));
     }
     root.report_unread(out.warnings);
     return out;
 }
 
 Result<SigningKey> read_key_file(const std::string& path) {
-    const Result<std::string> text = read_text_file(path, kKeyFileBytesMax);
-    if (text.has_error()) return text.error();
-    return SigningKey::parse(*text);
+    LVT_TRY_ASSIGN(const std::string text, read_text_file(path, kKeyFileBytesMax));
+    return SigningKey::parse(text);
 }
 
 bool is_safe_key_url(std::string_view url) {

@@ -107,12 +107,11 @@ Result<Principal> principal_of_token(
         return token_refused("the token expired {} s ago", (now - **expiry).count() / 1000);
     if (*start && **start > now + kNotBeforeLeeway)
         return token_refused("the token becomes valid in {} s", (**start - now).count() / 1000);
-    Result<Rights> rights = rights_of_claims(server, token.claims);
-    if (rights.has_error()) return std::move(rights).error();
+    LVT_TRY_ASSIGN(Rights rights, rights_of_claims(server, token.claims));
     Principal principal{user_of_token(server, token)};
     if (principal.user.size() > kTokenUserBytesMax)
         return token_refused("the user name is longer than {} bytes", kTokenUserBytesMax);
-    principal.rights = std::make_shared<const Rights>(std::move(*rights));
+    principal.rights = std::make_shared<const Rights>(std::move(rights));
     if (*expiry) principal.expires_at = **expiry + settings.expiry_grace;
     principal.is_renewable = true;
     return principal;

@@ -167,9 +167,8 @@ boost::system::result<json::value, ShapeFault> Shape::arrange(
         return named != true;
     });
     if (!in_time) return slow_name_fault();
-    const auto found = extent(rows.size());
-    if (found.has_error()) return found.error();
-    return page(*found, rows.size(), total, array_of(rows, found->begin, found->end));
+    LVT_TRY_ASSIGN(const auto found, extent(rows.size()));
+    return page(found, rows.size(), total, array_of(rows, found.begin, found.end));
 }
 
 json::value Shape::sort_key(const json::object& row) const {

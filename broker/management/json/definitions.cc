@@ -439,11 +439,10 @@ private:
 Result<ReadDefinitions> read_definitions(
     std::string_view text, std::string_view vhost, Random& random, const PasswordRule& passwords,
     ImportScope scope, json::storage_ptr storage) {
-    const Result<json::value> file = parse_json_file(text, std::move(storage));
-    if (file.has_error()) return file.error();
-    if (!file->is_object()) return Error{ErrorKind::invalid, "must be a JSON object"};
+    LVT_TRY_ASSIGN(const json::value file, parse_json_file(text, std::move(storage)));
+    if (!file.is_object()) return Error{ErrorKind::invalid, "must be a JSON object"};
     try {
-        return Reader(file->get_object(), vhost, scope, random, passwords).read();
+        return Reader(file.get_object(), vhost, scope, random, passwords).read();
     } catch (const Fault& fault) {
         return Error{ErrorKind::invalid, fault.message};
     }

@@ -169,15 +169,12 @@ Result<Bytes> properties_of(const json::object& properties) {
         if (!number || *number > max) return wrong(name);
         return number;
     };
-    const auto mode = number("delivery_mode", 255);
-    if (mode.has_error()) return mode.error();
-    if (*mode) builder.set_delivery_mode(static_cast<std::uint8_t>(**mode));
-    const auto priority = number("priority", 255);
-    if (priority.has_error()) return priority.error();
-    if (*priority) builder.set_priority(static_cast<std::uint8_t>(**priority));
-    const auto timestamp = number("timestamp", ~std::uint64_t{0});
-    if (timestamp.has_error()) return timestamp.error();
-    if (*timestamp) builder.set_timestamp(**timestamp);
+    LVT_TRY_ASSIGN(const auto mode, number("delivery_mode", 255));
+    if (mode) builder.set_delivery_mode(static_cast<std::uint8_t>(*mode));
+    LVT_TRY_ASSIGN(const auto priority, number("priority", 255));
+    if (priority) builder.set_priority(static_cast<std::uint8_t>(*priority));
+    LVT_TRY_ASSIGN(const auto timestamp, number("timestamp", ~std::uint64_t{0}));
+    if (timestamp) builder.set_timestamp(*timestamp);
     if (const json::value* const headers = properties.if_contains("headers");
         headers && !headers->is_null() && !headers->is_array()) {
         auto table = table_of(*headers);

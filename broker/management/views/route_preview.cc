@@ -71,11 +71,10 @@ Result<boost::json::object> describe_route(
             fmt::format("no exchange '{}' in vhost '{}'", question.exchange, vhost.name())};
     const std::optional<ShortView> key = ShortView::of(question.routing_key);
     if (!key) return Error{ErrorKind::invalid, "routing_key is too long"};
-    const Result<Bytes> properties = properties_of(question.properties);
-    if (properties.has_error()) return properties.error();
+    LVT_TRY_ASSIGN(const Bytes properties, properties_of(question.properties));
     MessagePool pool;
     const MessagePtr message = MessageBuilder::build(
-        pool, {exchange ? ShortView::cut(exchange->name()) : ShortView(), *key, *properties}, {});
+        pool, {exchange ? ShortView::cut(exchange->name()) : ShortView(), *key, properties}, {});
     return route_json(preview_route(vhost, exchange, *message));
 }
 

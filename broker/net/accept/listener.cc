@@ -87,9 +87,8 @@ Result<int> open_for(const ListenerOptions& options) {
 
 Result<std::shared_ptr<Listener>> Listener::bind(
     const ListenerOptions& options, EventLoop& loop, const Clock& clock, LogSink& log) {
-    Result<int> fd = open_for(options);
-    if (fd.has_error()) return std::move(fd).error();
-    return std::make_shared<Listener>(options, loop, clock, log, *fd);
+    LVT_TRY_ASSIGN(int fd, open_for(options));
+    return std::make_shared<Listener>(options, loop, clock, log, fd);
 }
 
 Listener::Listener(
@@ -142,9 +141,8 @@ Result<void> Listener::reopen() {
     ListenerOptions same = options_;
     same.late = false;
     same.port = port_;
-    Result<int> fd = open_for(same);
-    if (fd.has_error()) return std::move(fd).error();
-    socket_ = std::make_unique<WatchedSocket>(loop_, *fd);
+    LVT_TRY_ASSIGN(int fd, open_for(same));
+    socket_ = std::make_unique<WatchedSocket>(loop_, fd);
     placeholder_ = OwnedFd();
     return {};
 }

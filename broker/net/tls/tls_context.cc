@@ -40,9 +40,7 @@ Result<std::shared_ptr<TlsContext>> TlsContext::load(
     std::shared_ptr<TlsContext> context(new TlsContext(std::move(config), clock, log));
     // Looked at before they are read: what changes in between is seen as a change.
     context->seen_ = context->look_at_files();
-    Result<SslContextPtr> made = make_ssl_context(context->config_);
-    if (made.has_error()) return made.error();
-    context->current_ = std::move(*made);
+    LVT_TRY_ASSIGN(context->current_, make_ssl_context(context->config_));
     context->next_look_ = clock.now().monotonic + kLookInterval;
     return context;
 }

@@ -184,14 +184,13 @@ ApiResult<std::vector<Grant>> grants_of(const json::object& statement, ByteView 
         if (never_holds(condition->get_object())) return out;
         if (!condition->get_object().empty()) return inexpressible(statement, "Condition");
     }
-    const auto users = users_of(statement);
-    if (users.has_error()) return users.error();
+    LVT_TRY_ASSIGN(const auto users, users_of(statement));
     for (const Bytes& pattern : *actions) {
         const auto known = actions_of(pattern);
         if (known.empty()) return invalid_policy();
         if (!resources->empty() && !concerns(*resources, queue)) continue;
         for (const PolicyAction* const action : known)
-            for (const Bytes& user : *users)
+            for (const Bytes& user : users)
                 if (action->right) out.push_back({user, Bytes(action->name), *action->right});
     }
     return out;
@@ -235,9 +234,8 @@ ApiResult<std::vector<Grant>> read_policy(ByteView policy, ByteView queue) {
     if (!statements) return invalid_policy();
     for (const json::value& one : *statements) {
         if (!one.is_object()) return invalid_policy();
-        auto grants = grants_of(one.get_object(), queue);
-        if (grants.has_error()) return std::move(grants).error();
-        for (Grant& grant : *grants) out.push_back(std::move(grant));
+        LVT_TRY_ASSIGN(auto grants, grants_of(one.get_object(), queue));
+        for (Grant& grant : grants) out.push_back(std::move(grant));
     }
     return out;
 }

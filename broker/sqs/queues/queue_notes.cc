@@ -277,8 +277,7 @@ std::optional<ApiError> fault_of(const Texts& attributes, bool fifo) {
                 ErrorCode::invalid_attribute_value,
                 fmt::format("Invalid value for the parameter {}.", name)};
         if (rule->kind == Kind::redrive) {
-            const auto redrive = read_redrive(value);
-            if (redrive.has_error()) return redrive.error();
+            LVT_TRY(read_redrive(value));
         }
     }
     return std::nullopt;
