@@ -13,7 +13,7 @@ PATH = re.compile(
     r"`((?:protocol|storage|cluster|broker|tests|bench|docker|docs)"
     r"/[\w./*-]+\.\w+)`")
 CITED = re.compile(r"\b((?:[\w-]+/)*[\w-]+\.md)\b")
-MADE_BY_READERS = {"broker/management/queue_count_controller.cc"}
+MADE_BY_READERS = {"broker/management/controllers/queue_count_controller.cc"}
 
 
 def tracked(*patterns):
