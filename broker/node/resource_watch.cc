@@ -160,7 +160,8 @@ bool ResourceWatch::disk_is_short() {
     // The alarm ends later than it begins, so that publishers do not stop after each message.
     const std::uint64_t limit =
         alarm_.disk ? disk_alarm_bytes() : limits_.disk_free_bytes + limits_.disk_reserve_bytes;
-    const std::uint64_t wanted = limit - std::min({spilled_bytes(), spill_allowance_bytes(), limit});
+    const std::uint64_t wanted =
+        limit - std::min({spilled_bytes(), spill_allowance_bytes(), limit});
     const std::optional<std::uint64_t> unreserved = measure_disk(wanted);
     disk_left_bytes_ =
         unreserved ? *unreserved - std::min(*unreserved, wanted) : kUnwatchedMax * kDiskShare;

@@ -248,8 +248,8 @@ std::optional<std::uint64_t> TableSweeper::free_bytes() const {
 void TableSweeper::update(Sample& sample, const LiveIndex& live) {
     if (sample.is_dead || live.is_live(sample.witness)) return;
     // A chunk has no live message behind its witness, and the floor tells of those before it.
-    sample.is_dead = parse_chunk_key(sample.key) &&
-                     sample.witness.seq < live.floor_of(sample.witness.queue);
+    sample.is_dead =
+        parse_chunk_key(sample.key) && sample.witness.seq < live.floor_of(sample.witness.queue);
     if (sample.is_dead) return;
     rocksdb::ReadOptions options;
     options.fill_cache = false;
