@@ -48,7 +48,8 @@ def main():
     arguments = parser.parse_args()
     os.environ["LEVERET"] = arguments.leveret
     import pika  # pylint: disable=import-outside-toplevel
-    from cluster_nodes import Cluster, await_true  # pylint: disable=import-outside-toplevel
+    from cluster_nodes import Cluster  # pylint: disable=import-outside-toplevel
+    from polling import await_true  # pylint: disable=import-outside-toplevel
 
     with tempfile.TemporaryDirectory(prefix="leveret-failover-") as scratch:
         cluster = Cluster(Path(scratch), arguments.nodes, hint=arguments.nodes)
