@@ -36,8 +36,9 @@ Result<void> CoreState::finish_recovery(Lsn last, Time now) {
 }
 
 /// What retires may hold all that there is of the group's log: that is written anew first.
-void CoreState::on_want_snapshot(Lsn /*last*/, Time /*now*/) {
-    if (core_.clustered())
+void CoreState::on_want_snapshot(Lsn last, Time /*now*/) {
+    // A checkpoint can be larger than what one retirement frees, so it serves as many as it can.
+    if (core_.clustered() && last >= checkpoint_at_)
         core_.output.checkpoint_wanted = true;
     else
         snapshot_wanted_ = true;

@@ -40,6 +40,7 @@ void CoreState::store_group(GroupRecord record, Time now) {
     // A group may wait for this one, and the commit under way for that group.
     if (shards_.any()) core_.commits.hurry();
     if (record.checkpoint) shards_.checkpoint();
+    has_checkpoint_ |= record.checkpoint;
     snapshot_wanted_ |= record.checkpoint;
 }
 
@@ -238,7 +239,9 @@ void CoreState::build_commit() {
     transactions_.on_commit_built();
     const Ticket built = core_.commits.ticket();
     shards_.submit();
-    shards_.on_built(core_.commits.build(core_.output.store, core_.topology));
+    const storage::Lsn last = core_.commits.build(core_.output.store, core_.topology);
+    shards_.on_built(last);
+    if (std::exchange(has_checkpoint_, false)) checkpoint_at_ = last;
     if (std::exchange(snapshot_wanted_, false)) core_.wait({built, {}, Waiter::SnapshotWanted{}});
 }
 

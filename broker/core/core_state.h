@@ -453,6 +453,10 @@ private:
     Sessions sessions_;
 
     bool snapshot_wanted_ = false;
+    /// The next commit has a checkpoint of all Raft groups.
+    bool has_checkpoint_ = false;
+    /// This commit has the last checkpoint, so the groups need no earlier one.
+    storage::Lsn checkpoint_at_;
     ChunkWatch chunk_watch_;
     std::optional<Ticket> stop_ticket_;
     /// This covers the changes that the last catch_up() has found.

@@ -111,7 +111,13 @@ void Retirer::begin_round(Lock& lock) {
     const Lsn durable = journal_.durable();
     const std::optional<Relief> relief = std::exchange(relief_, std::nullopt);
     const Lsn needed = std::max(needed_target().value_or(applied_), applied_);
-    const Lsn wanted = relief && relief->empties_journal ? durable : needed;
+    // A cluster member writes its logs again for each new goal, so the goal must be within reach.
+    const Lsn first =
+        std::min(journal_.log().next_segment_end(applied_).value_or(durable), durable);
+    const bool fits =
+        ledger_.can_write(ledger_.reserved_bytes(first), true, journal_.log().bytes());
+    const Lsn goal = relief && relief->empties_journal ? (fits ? durable : first) : applied_;
+    const Lsn wanted = std::max(needed, goal);
     const bool has_news =
         relief && cold_.db() != nullptr && (relief->is_thorough ? swept_ : relieved_) < durable;
     if (wanted > applied_ || has_news) {
@@ -169,9 +175,10 @@ Result<void> Retirer::finish_round(Lock& lock) {
     queue_count_ = snapshot.queues.size();
     round_.reset();
     const bool is_thorough = round.relief && round.relief->is_thorough;
-    if (round.relief && (advances ? target < round.wanted : snapshot.is_ahead_of_journal)) {
+    const bool goes_on = round.relief && advances && target < round.wanted;
+    if (round.relief && !advances && snapshot.is_ahead_of_journal) {
         add_relief(*round.relief);
-    } else if (round.relief) {
+    } else if (round.relief && !goes_on) {
         relieved_ = snapshot.as_of;
         if (is_thorough) swept_ = snapshot.as_of;
     }
@@ -179,6 +186,14 @@ Result<void> Retirer::finish_round(Lock& lock) {
     if (is_used) on_retired_(target, is_thorough);
     give_back(target, round.relief.has_value());
     store_.events().on_retired(target);
+    if (!goes_on) return {};
+    // A relief keeps its goal, so that all its rounds share one checkpoint.
+    lock.lock();
+    const Lsn needed = std::max(needed_target().value_or(target), target);
+    const Lsn wanted = std::max(needed, round.wanted);
+    round_ = {needed, wanted, round.relief};
+    lock.unlock();
+    store_.events().on_want_snapshot(wanted);
     return {};
 }
 
