@@ -58,7 +58,8 @@ void CoreState::dispatch(LaneIndex lane, Command& command) {
         } else if constexpr (std::is_same_v<Command, Attach>) {
             if (channel->waiting) takeover_.reserve_ahead(*channel, command);
         }
-        if (sessions_.deferred(*channel, command)) return access_.on_deferred(*channel);
+        if (sessions_.deferred(*channel, command)) [[unlikely]]
+            return access_.on_deferred(*channel);
         const auto run = [&] { dispatch_to_channel(*channel, command); };
         if (channel->session->access) [[unlikely]] {
             if constexpr (std::is_same_v<Command, Consume>) revocations_.watch(*channel->session);
@@ -142,7 +143,7 @@ void CoreState::dispatch_to_channel(ChannelState& channel, Command& command) {
     for (LaneCommand& command : batch) {
         if (&command == last) [[unlikely]]
             pace(lane, command);
-        if (auto* const publish = std::get_if<Publish>(&command))
+        if (auto* const publish = std::get_if<Publish>(&command)) [[likely]]
             dispatch(lane, *publish);
         else
             perform(lane, command);

@@ -68,9 +68,12 @@ Exchange* exchange_of(const SessionState& session, const Message& message) {
 }  // namespace
 
 void Publishing::publish(ChannelState& channel, Publish& command) {
-    if (!flow_control_.admits(channel, command) || !prepare(channel, command)) return;
+    if (!flow_control_.admits(channel, command) || !prepare(channel, command)) [[unlikely]]
+        return;
     const Route* const route = this->route(channel, command);
-    if (route && !enqueue(*route, channel, command)) [[unlikely]]
+    if (!route) [[unlikely]]
+        return;
+    if (!enqueue(*route, channel, command)) [[unlikely]]
         leader_wait_.wait_with_publish(channel, std::move(command));
 }
 
@@ -83,11 +86,13 @@ bool Publishing::prepare(ChannelState& channel, Publish& command) {
 }
 
 const Route* Publishing::route(ChannelState& channel, const Publish& command) {
-    return command.more_keys ? route_copies(channel, command) : route(channel, *command.message);
+    if (command.more_keys) [[unlikely]]
+        return route_copies(channel, command);
+    return route(channel, *command.message);
 }
 
 bool Publishing::enqueue(const Route& route, ChannelState& channel, Publish& command) {
-    if (channel.mode == ChannelMode::transaction) {
+    if (channel.mode == ChannelMode::transaction) [[unlikely]] {
         transaction_buffer_.add(channel, command, route);
         return true;
     }
@@ -108,7 +113,7 @@ bool Publishing::publish_to(
     count_published(core_.stats, route, channel, command);
     if (core_.any_traced) tracer_.on_published(channel, message, route);
     const bool replied = (route.empty() || command.more_keys) && replies_.deliver(channel, command);
-    if (route.empty()) {
+    if (route.empty()) [[unlikely]] {
         if (channel.session->traits.confirm_needs_route)
             return nack_publish(core_, channel, command.publish_seqno), false;
         if (!replied) report_unroutable(core_, channel, command.message, command.mandatory);
