@@ -175,17 +175,24 @@ bool Connection::take_fast(ByteView& input) {
 
 /// All that follow each other.
 [[gnu::flatten]] bool Connection::take_fast_publishes(ByteView& input) {
+    amqp::FusedPublish publish;
+    Channel* channel = nullptr;
+    // No publish has this number. Only an error changes a channel's state here.
+    std::uint16_t number = 0;
     for (bool any = false;; any = true) {
-        amqp::FusedPublish publish;
         if (!amqp::parse_publish(input, session_.frame_max, publish)) return any;
-        Channel* const channel = channels_.find(publish.channel);
-        if (!channel || channel->state() != Channel::State::open || channel->in_content())
-            return any;
+        if (std::exchange(number, publish.channel) != publish.channel) {
+            channel = channels_.find(number);
+            if (!channel || channel->state() != Channel::State::open || channel->in_content())
+                return any;
+        }
         input.remove_prefix(publish.total_bytes);
         const auto result = channel->on_publish(publish);
-        if (result.has_value()) continue;
-        on_channel_error(*channel, result.error());
-        return true;
+        if (result.has_error()) {
+            on_channel_error(*channel, result.error());
+            return true;
+        }
+        publish.scan = {};
     }
 }
 

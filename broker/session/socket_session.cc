@@ -1,6 +1,7 @@
 #include "broker/session/socket_session.h"
 
 #include <algorithm>
+#include <tuple>
 
 namespace lvt::broker {
 
@@ -63,12 +64,11 @@ std::size_t SocketSession::on_effects(std::span<LaneEffect> effects, Time now) {
         take_effect(effects.front());
         return 1;
     }
+    const auto consumer = std::tuple(first->session, first->channel, first->slot);
     std::size_t count = 0;
     for (const LaneEffect& effect : effects) {
         const Deliver* const one = std::get_if<Deliver>(&effect);
-        if (!one || one->session != first->session || one->channel != first->channel ||
-            one->slot != first->slot)
-            break;
+        if (!one || std::tie(one->session, one->channel, one->slot) != consumer) break;
         core.observe(*one);
         ++count;
     }
