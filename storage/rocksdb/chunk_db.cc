@@ -370,6 +370,8 @@ rocksdb::ColumnFamilyOptions ChunkDbOfRocks::family_options(Space space) {
     table.format_version = 5;
     table.checksum = rocksdb::kXXH3;
     table.block_size = 16 * 1024;
+    // A large chunk begins a block. Behind another queue's small chunk, every seek would read it.
+    table.block_size_deviation = 99;
     // With this index, a seek reads no block of a table that has only later keys to offer.
     table.index_type = rocksdb::BlockBasedTableOptions::kBinarySearchWithFirstKey;
     // A shortened key would lead a seek behind a queue's last chunk in a table into that chunk.
