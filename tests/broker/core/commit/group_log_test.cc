@@ -74,6 +74,31 @@ TEST_F(GroupLogTest, ARecordIsToldStoredOnceItIsDurable) {
     EXPECT_EQ(found.term(), Term{1});
 }
 
+TEST_F(GroupLogTest, ACheckpointServesTheRetirementsOfAllEarlierCommits) {
+    int checkpoints = 0;
+    std::size_t snapshots = 0;
+    broker_.on_inner_turn = [&](TurnOutput& output) {
+        checkpoints += output.checkpoint_wanted ? 1 : 0;
+        snapshots += std::erase_if(output.store, [](const StoreRequest& request) {
+            return std::holds_alternative<SnapshotRequest>(request);
+        });
+    };
+    const auto retire = [&](storage::Lsn last) {
+        broker_.core().on_want_snapshot(last, broker_.clock().now());
+        broker_.end_turn();
+        broker_.run();
+    };
+    append(10);
+    broker_.run();
+    const storage::Lsn first = broker_.store().durable();
+    retire(first);
+    retire(first);
+    EXPECT_EQ(checkpoints, 1);
+    retire(broker_.store().durable());
+    EXPECT_EQ(checkpoints, 2);
+    EXPECT_EQ(snapshots, 3u);
+}
+
 TEST_F(SmallJournalTest, WhatTheJournalForgetsIsWrittenAnewBefore) {
     for (int round = 0; round < 500; ++round) {
         append(1000);
