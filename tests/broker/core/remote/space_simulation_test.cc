@@ -148,7 +148,8 @@ private:
         if (writer_ == Writer::fanout) publish(client, "amq.fanout", "", 2);
         if (writer_ == Writer::publish || writer_ == Writer::transaction)
             publish(client, "", "target", 2);
-        if (writer_ == Writer::transaction && pick(4) == 0) client.send(1, amqp::TxCommit{});
+        if (writer_ == Writer::transaction && (!has_written() || pick(4) == 0))
+            client.send(1, amqp::TxCommit{});
         for (const Received& one : client.poll()) {
             const auto* const delivery = std::get_if<amqp::BasicDeliver>(&one.method);
             if (!delivery) continue;
