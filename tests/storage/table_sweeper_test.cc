@@ -114,7 +114,7 @@ TEST_F(TableSweeperTest, FlushesCompressWhileThatPaysAndARewriteAlways) {
     EXPECT_LT(compressed, kCount * kSize / 10);
     ASSERT_TRUE(write_until_flushes(false, random_.bytes(kSize)));
 
-    const QueueState first{.queue = kFirst, .floor = kCount / 2};
+    const QueueState first{.queue = kFirst, .floor = kCount - 5};
     const QueueState second{.queue = kSecond, .floor = last_seq_ + 1};
     const std::uint64_t rewritten = sweep({first, second});
     EXPECT_GT(rewritten, 0u);
