@@ -121,6 +121,7 @@ leveret_test(core_unit_test
         commit/recovery_test.cc
         commit/waiters_test.cc
         context/flow_control_test.cc
+        context/disk_credit_test.cc
         context/peers_test.cc
         context/sessions_test.cc
         definitions/import_check_test.cc
