@@ -179,8 +179,11 @@ TEST(DiskLedger, ARetirementNeedsNoSpaceThatWasUnreserved) {
     options.ballast_bytes = 256 << 10;
     RocksLife life(fs, options, 12, {.large_one_in = 0, .settles = 0}, rocks_files_on(fs));
     ASSERT_TRUE(life.open());
+    constexpr std::uint64_t kUnreserved = ((8U << 20) - (288U << 10)) >> 16;
+    // The ballast counts twice while another thread fills it.
+    while (life.store().check_space(0).value() >> 16 < kUnreserved) life.pump();
     const std::uint64_t empty = life.store().check_space(0).value();
-    EXPECT_EQ(empty >> 16, ((8u << 20) - (288u << 10)) >> 16);
+    EXPECT_EQ(empty >> 16, kUnreserved);
     while (life.store().journal_bytes() < 1 << 20) {
         life.commit();
         ASSERT_TRUE(life.wait_durable());
