@@ -2,6 +2,8 @@
 
 #include "storage/rocksdb/chunk.h"
 
+#include <algorithm>
+
 namespace lvt::storage {
 namespace {
 
@@ -68,8 +70,9 @@ std::vector<Target> messages_of_body(ByteView value) {
 
 class LiveFilter final : public rocksdb::CompactionFilter {
 public:
-    LiveFilter(LiveFilterFactory::Of of, std::shared_ptr<const LiveIndex> live)
-        : of_(of), live_(std::move(live)) {}
+    LiveFilter(
+        LiveFilterFactory::Of of, std::shared_ptr<const LiveIndex> live, std::set<Bytes> known_keys)
+        : of_(of), live_(std::move(live)), known_keys_(std::move(known_keys)) {}
 
     const char* Name() const override { return "leveret.live"; }
     bool IgnoreSnapshots() const override { return true; }
@@ -80,13 +83,24 @@ public:
         std::string* skip_until) const override {
         SkipUntil until = judge_entry(of_, *live_, key_view(key), key_view(value));
         if (!until) return Decision::kKeep;
-        *skip_until = std::move(*until);
+        *skip_until = std::max(*until, last_known_below_floor(key_view(key)));
         return Decision::kRemoveAndSkipUntil;
     }
 
 private:
+    /// Returns the last known key up to the floor in the lane of `key`, or one before that lane.
+    /// The chunks of a lane never overlap, so those in front of such a key end below the floor.
+    Bytes last_known_below_floor(ByteView key) const {
+        const std::optional<ParsedChunkKey> chunk = parse_chunk_key(key);
+        if (!chunk) return {};
+        const auto after = known_keys_.upper_bound(
+            chunk_key(chunk->queue, chunk->lane, live_->floor_of(chunk->queue)));
+        return after == known_keys_.begin() ? Bytes() : *std::prev(after);
+    }
+
     LiveFilterFactory::Of of_;
     std::shared_ptr<const LiveIndex> live_;
+    std::set<Bytes> known_keys_;
 };
 
 }  // namespace
@@ -94,6 +108,11 @@ private:
 void LiveFilterFactory::set_live(std::shared_ptr<const LiveIndex> live) {
     const std::lock_guard lock(mutex_);
     live_ = std::move(live);
+}
+
+void LiveFilterFactory::set_known_keys(std::set<Bytes> keys) {
+    const std::lock_guard lock(mutex_);
+    known_keys_ = std::move(keys);
 }
 
 std::shared_ptr<const LiveIndex> LiveFilterFactory::live() {
@@ -117,7 +136,7 @@ std::unique_ptr<rocksdb::CompactionFilter> LiveFilterFactory::CreateCompactionFi
     const rocksdb::CompactionFilter::Context&) {
     const std::lock_guard lock(mutex_);
     if (live_ == nullptr) return nullptr;
-    return std::make_unique<LiveFilter>(of_, live_);
+    return std::make_unique<LiveFilter>(of_, live_, known_keys_);
 }
 
 }  // namespace lvt::storage

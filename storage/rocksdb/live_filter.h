@@ -6,6 +6,7 @@
 #include <rocksdb/compaction_filter.h>
 
 #include <mutex>
+#include <set>
 
 namespace lvt::storage {
 
@@ -17,6 +18,8 @@ public:
     explicit LiveFilterFactory(Of of) : of_(of) {}
 
     void set_live(std::shared_ptr<const LiveIndex> live);
+    /// Names entries that exist, so that a filter can skip dead ones up to them without a read.
+    void set_known_keys(std::set<Bytes> keys);
     /// Returns null before the first set_live().
     std::shared_ptr<const LiveIndex> live();
 
@@ -36,6 +39,7 @@ private:
     Of of_;
     std::mutex mutex_;
     std::shared_ptr<const LiveIndex> live_;
+    std::set<Bytes> known_keys_;  // guarded by mutex_
 };
 
 }  // namespace lvt::storage

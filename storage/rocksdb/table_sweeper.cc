@@ -143,7 +143,11 @@ rocksdb::Status TableSweeper::sweep(bool is_thorough) {
         if (due.live_bytes > dead_bytes &&
             due.live_bytes - dead_bytes > free_bytes().value_or(UINT64_MAX))
             continue;
+        std::set<Bytes> keys;
+        for (const Sample& sample : tables_[due.file.file_number].samples) keys.insert(sample.key);
+        filter_.set_known_keys(std::move(keys));
         rocksdb::Status status = rewrite({due.file.name}, due.file.level);
+        filter_.set_known_keys({});
         if (status.ok()) continue;
         if (status.IsAborted()) {
             outcome = status;
