@@ -78,6 +78,10 @@ BANNED = [
     ("a sleep", re.compile(r"\b(sleep_for|sleep_until|usleep|nanosleep)\b|(?<![\w.>:])sleep\s*\("),
      # No event says that a descriptor has become free.
      ("storage/descriptors.cc",)),
+    # Adding a member to a JSON object moves the others, after the right side has been looked up.
+    # The sanitizers miss it, because the access happens inside Debian's Boost.JSON.
+    ("a member of the object that the statement adds to",
+     re.compile(r"\b(\w+)\[ +\] = (std::move\()?\1(\[|\.at\()"), ("tests/",)),
     # Boost.Asio runs every event loop.
     ("a reactor's system call", re.compile(r"\b(epoll_|eventfd|timerfd|signalfd)"), ("bench/", "tests/")),
     ("an exit", re.compile(r"(?<![\w.>])(std::)?(abort|exit|_exit|quick_exit)\s*\("),

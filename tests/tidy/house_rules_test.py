@@ -64,6 +64,7 @@ class HouseRules(unittest.TestCase):
         for call, words in (("std::chrono::system_clock::now()", "the wall clock"),
                             ("rand()", "C's randomness"), ("std::thread t", "a thread"),
                             ("std::this_thread::sleep_for(x)", "a sleep"), ("sleep(1)", "a sleep"),
+                            ('o["a"] = std::move(o["b"])', "a member of the object"),
                             ("std::abort()", "an exit")):
             self.assert_breach(words, {"broker/core/a.cc": f"int x = {call};\n", **cmake})
         self.assertEqual([], self.breaches({

@@ -224,10 +224,10 @@ constexpr Field<QueueEntry> kQueueFields[] = {
     {"exclusive_consumer_tag", [](auto& q) { return tag_of(exclusive_consumer(q)); }},
     {"single_active_consumer_tag single_active_consumer_ctag",
      [](json::object& out, const QueueEntry& q, const Context&) {
-         out["single_active_consumer_tag"] = tag_of(single_active_consumer(q));
+         const json::value tag = tag_of(single_active_consumer(q));
+         out["single_active_consumer_tag"] = tag;
          // Of quorum queues RabbitMQ calls it so.
-         if (q.settings.type == QueueType::quorum)
-             out["single_active_consumer_ctag"] = out["single_active_consumer_tag"];
+         if (q.settings.type == QueueType::quorum) out["single_active_consumer_ctag"] = tag;
      }},
     {"owner_pid_details", put_owner},
     {"delivery_limit",

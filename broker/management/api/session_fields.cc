@@ -151,7 +151,7 @@ constexpr Field<ConsumerRow> kConsumerFields[] = {
      [](json::object& out, const ConsumerRow& r, const Context& c) {
          const ChannelState& channel = *r.consumer.channel;
          json::object details = connection_details(*channel.session);
-         details["connection_name"] = std::move(details["name"]);
+         details["connection_name"] = json_text(connection_name(*channel.session));
          details["name"] = json_text(channel_name(channel));
          details["node"] = node_of(*channel.session, c);
          details["number"] = channel.id.value();
