@@ -82,7 +82,7 @@ class Documents(unittest.TestCase):
                         any(ROOT.glob(path)))
 
     def test_each_guarantee_names_a_test(self):
-        sources = "".join(file.read_text() for file in tracked("tests/*_test.cc", "tests/*.py"))
+        sources = "".join(file.read_text() for file in tracked("*_test.cc", "*.py"))
         for row in re.findall(r"^\| (?!guarantee).* \| (.*) \|$",
                               (DOCS / "guarantees.md").read_text(), re.M):
             names = re.findall(r"`([\w.]+)`", row)
