@@ -129,8 +129,11 @@ int run_set_user_tags(VerbContext& context) {
     const std::vector<std::string>& args = context.options.args;
     const auto first =
         std::find_if(args.begin() + 1, args.end(), [](auto& tag) { return !tag.empty(); });
-    context.banner(fmt::format(
-        "Setting tags for user \"{}\" to [{}] ...", args[0], fmt::join(first, args.end(), ", ")));
+    context.banner(
+        fmt::format(
+            "Setting tags for user \"{}\" to [{}] ...",
+            args[0],
+            fmt::join(first, args.end(), ", ")));
     return send_request(context, {{"tags", json::array(first, args.end())}});
 }
 
@@ -152,12 +155,13 @@ int print_user_topics(VerbContext& context, json::array& rows) {
 
 template <bool OfOperator>
 int run_set_policy(VerbContext& context) {
-    context.banner(fmt::format(
-        "Setting {} {} with priority \"{}\" for vhost \"{}\" ...",
-        OfOperator ? "operator policy override" : "policy",
-        context.expand(R"("{0}" for pattern "{1}" to "{2}")"),
-        context.options.value_or("priority", "0"),
-        context.options.vhost));
+    context.banner(
+        fmt::format(
+            "Setting {} {} with priority \"{}\" for vhost \"{}\" ...",
+            OfOperator ? "operator policy override" : "policy",
+            context.expand(R"("{0}" for pattern "{1}" to "{2}")"),
+            context.options.value_or("priority", "0"),
+            context.options.vhost));
     return send_request(context, {{"apply-to", context.options.value_or("apply-to", "all")}});
 }
 
@@ -197,8 +201,9 @@ int print_policies(VerbContext& context, json::array& rows) {
     return context.print_table(rows, context.verb.action.columns);
 }
 
-constexpr VerbAction admin(VerbAction action) {
-    if (!action.explain) action.explain = explain_definition;
+constexpr VerbAction admin(
+    VerbAction action, decltype(VerbAction::explain) explain = explain_definition) {
+    action.explain = explain;
     action.bare_errors = "Virtual host '";
     return action;
 }
@@ -221,26 +226,20 @@ constexpr CtlVerb kAdminVerbs[] = {
       "worker"},
      "Adding user \"{0}\" ...",
      admin(
-         {.route = "POST /ctl/users/{0}",
-          .print = print_user_added,
-          .run = run_with_password,
-          .explain = explain_new_user})},
+         {.route = "POST /ctl/users/{0}", .print = print_user_added, .run = run_with_password},
+         explain_new_user)},
     {{"change_password", "<username> <password>", 1, 2, "pre-hashed-password"},
      {VerbGroup::access, "Changes a user's password", "worker"},
      "Changing password for user \"{0}\" ...",
      admin(
-         {.route = "PUT /ctl/users/{0}",
-          .print = print_warnings,
-          .run = run_with_password,
-          .explain = explain_user})},
+         {.route = "PUT /ctl/users/{0}", .print = print_warnings, .run = run_with_password},
+         explain_user)},
     {{"authenticate_user", "<username> <password>", 1, 2},
      {VerbGroup::access, "Tries a login, and fails if it is refused", "worker"},
      "Authenticating user \"{0}\" ...",
      admin(
-         {.route = "POST /ctl/users/{0}/login",
-          .outcome = "Success",
-          .run = run_with_password,
-          .explain = explain_login})},
+         {.route = "POST /ctl/users/{0}/login", .outcome = "Success", .run = run_with_password},
+         explain_login)},
     {{"clear_auth_backend_cache", "", 0, 0},
      {VerbGroup::access, "Forgets the replies of login backends that this node has cached"},
      "Clearing the cache of login backends ...",
@@ -251,10 +250,8 @@ constexpr CtlVerb kAdminVerbs[] = {
      admin(
          {.route = "PUT /ctl/users/{0}",
           .run =
-              [](VerbContext& context) {
-                  return send_request(context, {{"password_hash", ""}});
-              },
-          .explain = explain_user})},
+              [](VerbContext& context) { return send_request(context, {{"password_hash", ""}}); }},
+         explain_user)},
     {{"delete_user", "<username>", 1, 1},
      {VerbGroup::access, "Deletes a user", "worker"},
      "Deleting user \"{0}\" ...",
@@ -262,7 +259,7 @@ constexpr CtlVerb kAdminVerbs[] = {
     {{"set_user_tags", "<username> <tag> [...]", 1, kAnyNumber},
      {VerbGroup::access, "Replaces a user's tags", "operator monitoring"},
      "",
-     admin({.route = "PUT /ctl/users/{0}", .run = run_set_user_tags, .explain = explain_user})},
+     admin({.route = "PUT /ctl/users/{0}", .run = run_set_user_tags}, explain_user)},
     {{"add_vhost", kVhostUsage, 1, 1, "description tags default-queue-type"},
      {VerbGroup::access, "Creates a virtual host", "shop --default-queue-type quorum"},
      "Adding vhost \"{0}\" ...",
@@ -287,24 +284,23 @@ constexpr CtlVerb kAdminVerbs[] = {
     {{"delete_vhost", "<vhost>", 1, 1},
      {VerbGroup::access, "Deletes a virtual host with all its queues", "shop"},
      "Deleting vhost \"{0}\" ...",
-     admin({.route = "DELETE /vhosts/{0}", .explain = explain_named_vhost})},
+     admin({.route = "DELETE /vhosts/{0}"}, explain_named_vhost)},
     {{"enable_vhost_deletion_protection", "<vhost>", 1, 1},
      {VerbGroup::access, "Protects a virtual host from deletion", "shop"},
      "Protecting virtual host \"{0}\" from removal...",
-     admin({.route = "POST /vhosts/{0}/deletion/protection", .explain = explain_named_vhost})},
+     admin({.route = "POST /vhosts/{0}/deletion/protection"}, explain_named_vhost)},
     {{"disable_vhost_deletion_protection", "<vhost>", 1, 1},
      {VerbGroup::access, "Allows the deletion of a virtual host", "shop"},
      "Removing deletion protection from virtual host \"{0}\"...",
-     admin({.route = "DELETE /vhosts/{0}/deletion/protection", .explain = explain_named_vhost})},
+     admin({.route = "DELETE /vhosts/{0}/deletion/protection"}, explain_named_vhost)},
     {{"set_permissions", "[--vhost <vhost>] <username> <conf> <write> <read>", 4, 4},
      {VerbGroup::access,
       "Sets user permissions for a vhost",
       "--vhost shop worker '^jobs' '.*' '^jobs'"},
      "Setting permissions for user \"{0}\" in vhost \"{vhost}\" ...",
      admin(
-         {.route = "PUT /permissions/{vhost}/{0}",
-          .sends = kPermissionFields,
-          .explain = explain_permissions})},
+         {.route = "PUT /permissions/{vhost}/{0}", .sends = kPermissionFields},
+         explain_permissions)},
     {{"set_permissions_globally", "<username> <conf> <write> <read>", 4, 4},
      {VerbGroup::access, "Sets user permissions for all virtual hosts", "operator '.*' '.*' '.*'"},
      "Setting permissions for user \"{0}\" in all virtual hosts ...",
@@ -314,25 +310,23 @@ constexpr CtlVerb kAdminVerbs[] = {
     {{"clear_permissions", "[--vhost <vhost>] <username>", 1, 1},
      {VerbGroup::access, "Revokes user permissions for a vhost", "--vhost shop worker"},
      "Clearing permissions for user \"{0}\" in vhost \"{vhost}\" ...",
-     admin({.route = "DELETE /permissions/{vhost}/{0}", .explain = explain_permissions})},
+     admin({.route = "DELETE /permissions/{vhost}/{0}"}, explain_permissions)},
     {{"set_topic_permissions", "[--vhost <vhost>] <username> <exchange> <write> <read>", 4, 4},
      {VerbGroup::access,
       "Sets user topic permissions for an exchange",
       "worker amq.topic '^jobs' '.*'"},
      "Setting topic permissions on \"{1}\" for user \"{0}\" in vhost \"{vhost}\" ...",
      admin(
-         {.route = "PUT /topic-permissions/{vhost}/{0}",
-          .sends = "exchange=1 write=2 read=3",
-          .explain = explain_permissions})},
+         {.route = "PUT /topic-permissions/{vhost}/{0}", .sends = "exchange=1 write=2 read=3"},
+         explain_permissions)},
     {{"clear_topic_permissions", "[--vhost <vhost>] <username> [<exchange>]", 1, 2},
      {VerbGroup::access,
       "Clears user topic permissions for a vhost or exchange",
       "worker amq.topic"},
      "",
      admin(
-         {.route = "DELETE /topic-permissions/{vhost}/{0}/{1}",
-          .run = run_clear_topic_permissions,
-          .explain = explain_permissions})},
+         {.route = "DELETE /topic-permissions/{vhost}/{0}/{1}", .run = run_clear_topic_permissions},
+         explain_permissions)},
     {{"list_permissions", "[--vhost <vhost>] [--no-table-headers]"},
      {VerbGroup::access, "Lists user permissions in a virtual host", "--vhost shop"},
      "Listing permissions for vhost \"{vhost}\" ...",
@@ -341,9 +335,8 @@ constexpr CtlVerb kAdminVerbs[] = {
      {VerbGroup::access, "Lists permissions of a user across all virtual hosts", "worker"},
      "Listing permissions for user \"{0}\" ...",
      admin(
-         {.route = "GET /users/{0}/permissions",
-          .explain = explain_user_term,
-          .columns = "vhost configure write read"})},
+         {.route = "GET /users/{0}/permissions", .columns = "vhost configure write read"},
+         explain_user_term)},
     {{"list_topic_permissions", "[--vhost <vhost>] [--no-table-headers]"},
      {VerbGroup::access, "Lists topic permissions in a virtual host"},
      "Listing topic permissions for vhost \"{vhost}\" ...",
@@ -356,8 +349,8 @@ constexpr CtlVerb kAdminVerbs[] = {
      admin(
          {.route = "GET /users/{0}/topic-permissions",
           .print_list = print_user_topics,
-          .explain = explain_user_term,
-          .columns = "vhost exchange write read"})},
+          .columns = "vhost exchange write read"},
+         explain_user_term)},
     {{"set_policy", kPolicyUsage, 3, 3, "priority apply-to"},
      {VerbGroup::policies,
       "Applies a definition to the queues or exchanges whose names match",
@@ -409,25 +402,21 @@ constexpr CtlVerb kAdminVerbs[] = {
     {{"list_vhost_limits", "[--vhost <vhost>] [--global] [--no-table-headers]", 0, 0, "global"},
      {VerbGroup::access, "Displays configured virtual host limits", "--global"},
      "",
-     admin({.run = run_list_limits<false>, .explain = explain_vhost, .columns = "vhost limits"})},
+     admin({.run = run_list_limits<false>, .columns = "vhost limits"}, explain_vhost)},
     {{"set_user_limits", "<username> <definition>", 2, 2},
      {VerbGroup::access, "Sets user limits", R"(worker '{"max-connections": 10}')"},
      "Setting user limits to \"{1}\" for user \"{0}\" ...",
-     admin(
-         {.route = "PUT /ctl/users/{0}/limits",
-          .sends = "limits:1",
-          .explain = explain_user_term})},
+     admin({.route = "PUT /ctl/users/{0}/limits", .sends = "limits:1"}, explain_user_term)},
     {{"clear_user_limits", "<username> <limit_type> | all", 2, 2},
      {VerbGroup::access, "Clears user connection/channel limits", "worker all"},
      "",
      admin(
-         {.route = "DELETE /user-limits/{0}/{1}",
-          .run = run_clear_user_limits,
-          .explain = explain_user_term})},
+         {.route = "DELETE /user-limits/{0}/{1}", .run = run_clear_user_limits},
+         explain_user_term)},
     {{"list_user_limits", "[--user <username>] [--global]", 0, 0, "global user"},
      {VerbGroup::access, "Displays configured user limits", "--user worker"},
      "",
-     admin({.run = run_list_limits<true>, .explain = explain_vhost, .columns = "user limits"})},
+     admin({.run = run_list_limits<true>, .columns = "user limits"}, explain_vhost)},
 };
 
 }  // namespace
