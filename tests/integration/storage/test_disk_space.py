@@ -204,6 +204,8 @@ class SimulatedDays(BrokerCase):
         publish(self.broker, random_bodies(600))
         # After a restart the backlog is not paged out again, and no flush of it is pending.
         self.assertEqual(0, self.broker.stop())
+        sizes = [table.stat().st_size for table in self.broker.data_dir.glob("store/*.sst")]
+        unmerged = sum(size for size in sizes if size < 8 * MB)
         self.broker.start()
         before = self.written_bytes()
         for step in range(1, self.STEPS + 1):
@@ -214,8 +216,8 @@ class SimulatedDays(BrokerCase):
         stored = self.STEPS * 25 * BODY_BYTES
         written = self.written_bytes() - before
         print(f"{written / stored:.1f} bytes written per byte stored")
-        # A message goes to the journal and to a table, and small tables are merged.
-        self.assertLess(written, 4 * stored)
+        # A message goes to the journal and to a table. A small table is merged once, at any time.
+        self.assertLess(written, 3.5 * stored + unmerged)
 
 
 @needs_own_broker
