@@ -128,6 +128,8 @@ public:
         : lower_(std::move(lower)), upper_(std::move(upper)), dir_(std::move(dir)) {
         rocksdb::ReadOptions options;
         options.fill_cache = false;
+        // The store deletes no ranges, so no table needs to be asked for them.
+        options.ignore_range_deletions = true;
         lower_slice_ = slice(lower_);
         upper_slice_ = slice(upper_);
         options.iterate_lower_bound = &lower_slice_;
@@ -224,6 +226,13 @@ public:
     std::unique_ptr<Cursor> scan(Space space, Bytes lower, Bytes upper) override {
         return std::make_unique<CursorOfRocks>(
             *db_, family(space), std::move(lower), std::move(upper), options_.dir);
+    }
+
+    std::uint64_t version() override {
+        std::uint64_t versions = 0;
+        db_->GetAggregatedIntProperty(
+            rocksdb::DB::Properties::kCurrentSuperVersionNumber, &versions);
+        return versions + db_->GetLatestSequenceNumber();
     }
 
     void set_live(std::shared_ptr<const LiveIndex> live) override {

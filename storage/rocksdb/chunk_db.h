@@ -110,6 +110,9 @@ public:
     virtual void delete_kept_files() = 0;
     virtual Result<std::optional<Bytes>> get(Space space, ByteView key) = 0;
     virtual std::unique_ptr<Cursor> scan(Space space, Bytes lower, Bytes upper) = 0;
+    /// Returns a number that rises with every write and every change of the tables. While it stays
+    /// the same, an older cursor sees what a new one would, and keeps no deleted table on disk.
+    virtual std::uint64_t version() = 0;
 
     /// What flushes and compactions that begin from now on may drop: what this, which is durable, knows to be dead. They drop nothing
     /// before the first call.

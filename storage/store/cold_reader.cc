@@ -5,6 +5,9 @@
 namespace lvt::storage {
 namespace {
 
+/// A scan may hold a block of each table, so only a few stay open.
+constexpr std::size_t kOpenScansMax = 4;
+
 /// One lane's messages from a seq on.
 class LaneReader {
 public:
@@ -117,21 +120,48 @@ private:
 
 }  // namespace
 
-Result<ColdBatch> read_cold(
-    ChunkDb& db, const StoredLanes& lanes, const ColdRead& read, const NewestLive& live) {
-    ColdBatch batch{read.queue, read.from, {}, read.to};
-    std::vector<LaneReader> readers;
-    for (const StoredLanes::Lane& lane : lanes.lanes) {
-        if (lane.high < read.from || !read.wants_priority(lane.key.priority)) continue;
-        readers.emplace_back(db, read.queue, lane.key);
-        LVT_TRY(readers.back().start(read.from));
+/// Reads the lanes of one queue in consecutive batches.
+class ColdReader::Scan {
+public:
+    Scan(ChunkDb& db, const StoredLanes& lanes, const ColdRead& read)
+        : db_(db), lanes_(lanes), next_{read.queue, read.from}, bodies_(db) {
+        next_.priority_min = read.priority_min;
+        next_.priority_max = read.priority_max;
     }
+
+    Result<void> start() {
+        for (const StoredLanes::Lane& lane : lanes_.lanes) {
+            if (lane.high < next_.from || !next_.wants_priority(lane.key.priority)) continue;
+            LVT_TRY(readers_.emplace_back(db_, next_.queue, lane.key).start(next_.from));
+        }
+        return {};
+    }
+
+    bool continues_with(const StoredLanes& lanes, const ColdRead& read) const {
+        return read.queue == next_.queue && read.from == next_.from &&
+               read.priority_min == next_.priority_min && read.priority_max == next_.priority_max &&
+               lanes == lanes_;
+    }
+
+    /// Requires continues_with(). The scan can go on if the batch ends before `read.to`.
+    Result<ColdBatch> read(const ColdRead& read, const NewestLive& live);
+
+private:
+    ChunkDb& db_;
+    StoredLanes lanes_;
+    /// This has the queue, the start and the priorities of the next read.
+    ColdRead next_;
+    std::vector<LaneReader> readers_;
+    BodyReader bodies_;
+};
+
+Result<ColdBatch> ColdReader::Scan::read(const ColdRead& read, const NewestLive& live) {
+    ColdBatch batch{read.queue, read.from, {}, read.to};
     std::shared_ptr<const LiveIndex> index = live();
-    BodyReader bodies(db);
     std::size_t bytes = 0;
     for (;;) {
         LaneReader* least = nullptr;
-        for (LaneReader& reader : readers) {
+        for (LaneReader& reader : readers_) {
             if (!reader.current() || reader.current()->seq >= read.to) continue;
             if (least == nullptr || reader.current()->seq < least->current()->seq) least = &reader;
         }
@@ -149,7 +179,7 @@ Result<ColdBatch> read_cold(
         }
         // A batch ends with a whole chunk if it can, because the next read then finds its start at once.
         if (bytes + least->beginning_bytes() >= read.bytes_max && !batch.messages.empty()) {
-            batch.covered = message.seq;
+            batch.covered = next_.from = message.seq;
             return batch;
         }
         const Target target{read.queue, message.seq};
@@ -157,7 +187,7 @@ Result<ColdBatch> read_cold(
             std::optional<SharedBytes> content;
             if (message.body) {
                 LVT_TRY_ASSIGN(
-                    std::optional<Bytes> body, bodies.read(*message.body, message.content_bytes));
+                    std::optional<Bytes> body, bodies_.read(*message.body, message.content_bytes));
                 if (body) content.emplace(std::move(*body));
                 // It may have died since.
                 index = live();
@@ -173,6 +203,35 @@ Result<ColdBatch> read_cold(
         }
         LVT_TRY(least->next());
     }
+}
+
+ColdReader::ColdReader() = default;
+ColdReader::~ColdReader() = default;
+
+Result<ColdBatch> ColdReader::read(
+    ChunkDb& db, const StoredLanes& lanes, const ColdRead& read, const NewestLive& live) {
+    close_outdated_cursors(db);
+    std::unique_ptr<Scan> scan;
+    const auto open = std::ranges::find_if(
+        scans_, [&](const auto& one) { return one->continues_with(lanes, read); });
+    if (open == scans_.end()) {
+        scan = std::make_unique<Scan>(db, lanes, read);
+        LVT_TRY(scan->start());
+    } else {
+        scan = std::move(*open);
+        scans_.erase(open);
+    }
+    Result<ColdBatch> batch = scan->read(read, live);
+    if (batch.has_value() && batch->covered < read.to) scans_.push_back(std::move(scan));
+    if (scans_.size() > kOpenScansMax) scans_.erase(scans_.begin());
+    return batch;
+}
+
+void ColdReader::close_cursors() { scans_.clear(); }
+
+void ColdReader::close_outdated_cursors(ChunkDb& db) {
+    const std::uint64_t version = db.version();
+    if (std::exchange(version_, version) != version) close_cursors();
 }
 
 }  // namespace lvt::storage

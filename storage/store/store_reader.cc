@@ -1,13 +1,13 @@
 #include "storage/store/store_reader.h"
 
-#include "storage/store/cold_reader.h"
-
 #include <algorithm>
 
 namespace lvt::storage {
 namespace {
 
 constexpr std::size_t kVerifiedAtOnceBytes = 4 << 20;
+/// Cursors stay open this long for the next read.
+constexpr Milliseconds kCursorLinger{50};
 
 }  // namespace
 
@@ -68,10 +68,16 @@ void StoreReader::follow_journal() {
 }
 
 Result<void> StoreReader::run() {
+    const auto has_work = [this] { return store_.is_stopping() || to_follow_ || !reads_.empty(); };
     for (;;) {
+        if (cold_reader_.has_cursors()) cold_reader_.close_outdated_cursors(*cold_.db());
         StoreThread::Lock lock(thread_.mutex);
-        thread_.wake.wait(
-            lock, [this] { return store_.is_stopping() || to_follow_ || !reads_.empty(); });
+        if (cold_reader_.has_cursors() && !thread_.wake.wait_for(lock, kCursorLinger, has_work)) {
+            lock.unlock();
+            cold_reader_.close_cursors();
+            continue;
+        }
+        thread_.wake.wait(lock, has_work);
         if (store_.is_stopping()) return {};
         if (std::exchange(to_follow_, false)) {
             lock.unlock();
@@ -110,7 +116,7 @@ Result<ColdBatch> StoreReader::find(const ColdRead& read) {
         if (db != nullptr) {
             ColdRead older = rest;
             older.to = recovered->covered;
-            Result<ColdBatch> stored = read_cold(
+            Result<ColdBatch> stored = cold_reader_.read(
                 *db, cold_.lanes().get(read.queue), older, [this] { return cold_.live(); });
             if (stored.has_error() && stored.error().kind == ErrorKind::corrupt) {
                 store_.note_damage(stored.error());

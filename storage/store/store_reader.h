@@ -3,6 +3,7 @@
 
 #include "storage/journal/journal_reader.h"
 #include "storage/journal/outline_feed.h"
+#include "storage/store/cold_reader.h"
 #include "storage/store/cold_store.h"
 
 #include <deque>
@@ -20,7 +21,10 @@ public:
     /// Indexes the commits after `retired`, and shows their messages to the visitor.
     Result<void> recover(Lsn retired, Lsn last, RecoveryVisitor& visitor);
     void start();
-    void join() { thread_.join(); }
+    void join() {
+        thread_.join();
+        cold_reader_.close_cursors();
+    }
 
     /// These two implement those of DurableStore.
     void read(const ColdRead& read);
@@ -52,6 +56,9 @@ private:
     std::atomic<std::uint64_t> followed_{0};
     /// This repeats the memory of the index for other threads.
     std::atomic<std::uint64_t> index_bytes_{0};
+
+    /// Only the thread uses it.
+    ColdReader cold_reader_;
 
     /// It guards the next two, and is held while commits are read.
     std::mutex recovered_mutex_;

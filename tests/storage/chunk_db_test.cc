@@ -12,6 +12,7 @@
 #include <atomic>
 #include <future>
 #include <mutex>
+#include <ranges>
 
 namespace lvt::storage {
 namespace {
@@ -123,8 +124,74 @@ TEST_F(ChunkDbTest, AMessageThatWasStoredTwiceIsReadOnce) {
     }
     ASSERT_TRUE(db->write(batch).has_value());
     const auto live = [] { return std::make_shared<const LiveIndex>(); };
-    EXPECT_EQ(read_cold(*db, lanes, {queue, 1, 3, 1}, live).value().covered, Seq{2});
-    EXPECT_EQ(read_cold(*db, lanes, {queue, 1, 3, 1000}, live).value().messages.size(), 2u);
+    ColdReader reader;
+    EXPECT_EQ(reader.read(*db, lanes, {queue, 1, 3, 1}, live).value().covered, Seq{2});
+    EXPECT_EQ(reader.read(*db, lanes, {queue, 1, 3, 1000}, live).value().messages.size(), 2u);
+}
+
+class ColdReaderTest : public ChunkDbTest {
+protected:
+    void SetUp() override { open(); }
+
+    /// Stores each message in a chunk of its own.
+    void store(LaneKey lane, std::initializer_list<Seq> seqs) {
+        ChunkDb::Batch batch;
+        for (const Seq seq : seqs) {
+            ChunkBuilder chunk;
+            chunk.add({seq, {}, "content"});
+            batch.put(ChunkDb::Space::messages, chunk_key(kQueue, lane, seq), chunk.take());
+            lanes.raise(lane, seq);
+        }
+        ASSERT_TRUE(db->write(batch).has_value());
+    }
+    /// Returns the seqs that a read of about this size finds.
+    std::vector<Seq> read(Seq from, std::size_t bytes_max, std::uint8_t priority_min = 0) {
+        ColdRead request{kQueue, from, 100, bytes_max};
+        request.priority_min = priority_min;
+        const auto live = [] { return std::make_shared<const LiveIndex>(); };
+        const ColdBatch batch = reader.read(*db, lanes, request, live).value();
+        return batch.messages | std::views::transform(&StoredMessage::seq) |
+               std::ranges::to<std::vector>();
+    }
+
+    static constexpr QueueUid kQueue{1};
+    StoredLanes lanes;
+    ColdReader reader;
+};
+
+TEST_F(ColdReaderTest, AReadTakesOverTheCursorsOfTheOneThatItContinues) {
+    store({}, {1, 2, 3});
+    EXPECT_EQ(read(1, 1), std::vector<Seq>{1});
+    EXPECT_TRUE(reader.has_cursors());
+    EXPECT_EQ(read(2, 1000), (std::vector<Seq>{2, 3}));
+    EXPECT_FALSE(reader.has_cursors());
+}
+
+TEST_F(ColdReaderTest, AReadWithAnotherStartOrOtherPrioritiesOpensItsOwnCursors) {
+    store({1}, {1, 3});
+    store({2}, {2, 4});
+    EXPECT_EQ(read(1, 1), std::vector<Seq>{1});
+    EXPECT_EQ(read(1, 1000), (std::vector<Seq>{1, 2, 3, 4}));
+    EXPECT_EQ(read(2, 1000, 2), (std::vector<Seq>{2, 4}));
+}
+
+TEST_F(ColdReaderTest, AContinuedReadFindsWhatWasWrittenMeanwhile) {
+    const LaneKey late{0, true};
+    store(late, {1, 2, 4});
+    EXPECT_EQ(read(1, 1), std::vector<Seq>{1});
+    store(late, {3});
+    EXPECT_EQ(read(2, 1000), (std::vector<Seq>{2, 3, 4}));
+}
+
+TEST_F(ColdReaderTest, CursorsAreOutdatedOnceTheirTablesAreReplaced) {
+    store({}, {1, 2, 3});
+    flush();
+    read(1, 1);
+    reader.close_outdated_cursors(*db);
+    EXPECT_TRUE(reader.has_cursors());
+    ASSERT_TRUE(db->compact(ChunkDb::Space::messages, {}, {}).has_value());
+    reader.close_outdated_cursors(*db);
+    EXPECT_FALSE(reader.has_cursors());
 }
 
 /// RocksDB 7.8 remembers the compaction's error otherwise, and the flush is neither installed nor taken back: whoever flushes next waits for ever.
