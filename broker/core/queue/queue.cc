@@ -12,6 +12,9 @@ namespace {
 
 constexpr std::uint64_t kReclaimedShare = 8;
 constexpr std::uint64_t kReclaimedBytesMin = 1 << 20;
+/// A cold range of this size exceeds the memory of all queues, so the messages behind it would be
+/// paged out before their turn.
+constexpr std::uint64_t kLongColdBytes = 32 << 20;
 
 }  // namespace
 
@@ -82,6 +85,8 @@ void Queue::apply(Lsn lsn, const QueueLogEntry& committed) {
         if (recorded_end < messages->run.first)
             changes.on_committed(
                 {{recorded_end, messages->run.first - recorded_end}}, record.settled().floor());
+        // The next messages reuse this memory while the processor still has it in its cache.
+        if (!stream && order.cold().bytes > kLongColdBytes) order.page_out(stored_end(), 0);
     } else if (const auto* const settled = std::get_if<storage::SettledEntry>(&committed)) {
         changes.on_committed(settled->runs, record.settled().floor());
         order.forget_settled(settled->runs, record.settled().floor());
