@@ -7,12 +7,18 @@ namespace lvt::storage {
 
 void JournalIndex::add(const CommitOutline& commit) {
     for (const PiecePlace& piece : commit.pieces) add(piece);
-    for (const MessageRun& run : commit.runs) add(run);
+    std::uint64_t offset = 0;
+    for (const MessageRun& run : commit.runs)
+        add(run, std::exchange(offset, run.slice.offset) == run.slice.offset);
     position_ += commit.bytes;
 }
 
-void JournalIndex::add(const MessageRun& run) {
-    if (run.body_id != 0) bodies_[run.body_id].message = run.slice.lsn;
+void JournalIndex::add(const MessageRun& run, bool is_repeat) {
+    if (run.body_id != 0) {
+        Body& body = bodies_[run.body_id];
+        body.message = run.slice.lsn;
+        body.target = {run.queue, run.seqs.first};
+    }
     Queue& queue = queues_[run.queue];
     Seq seq = run.seqs.first;
     for (; seq != run.seqs.end() && seq <= queue.high; ++seq) {
@@ -21,11 +27,10 @@ void JournalIndex::add(const MessageRun& run) {
     }
     if (seq == run.seqs.end()) return;
     queue.high = run.seqs.end() - 1;
-    add_stretch(queue, seq, run.slice);
+    add_stretch(queue, {.first = seq, .begin = run.slice.lsn, .is_repeat = is_repeat}, run.slice);
 }
 
-void JournalIndex::add_stretch(Queue& queue, Seq first, const JournalSlice& slice) {
-    Stretch stretch{first, slice.lsn};
+void JournalIndex::add_stretch(Queue& queue, Stretch stretch, const JournalSlice& slice) {
     if (slice.bytes != 0 && memory_bytes() < budget_bytes_ &&
         std::in_range<std::uint32_t>(slice.offset)) {
         stretch.offset = static_cast<std::uint32_t>(slice.offset);
@@ -60,11 +65,27 @@ void JournalIndex::forget(Lsn last) {
         at = queue.stretches.empty() && queue.late.empty() ? queues_.erase(at) : std::next(at);
     }
     std::erase_if(bodies_, [&](const auto& entry) {
-        const auto& [pieces, message] = entry.second;
+        const auto& [pieces, message, target] = entry.second;
         const auto gone = [&](const auto& piece) { return piece.second.lsn <= last; };
         return message <= last && std::all_of(pieces.begin(), pieces.end(), gone);
     });
     forgotten_ = last;
+}
+
+std::uint64_t JournalIndex::live_bytes(const LiveIndex& live) const {
+    std::uint64_t bytes = 0;
+    for (const auto& [uid, queue] : queues_) {
+        for (const Stretch& one : queue.stretches) {
+            if (one.is_exact() && !one.is_repeat && live.is_live({uid, one.first}))
+                bytes += one.length;
+        }
+    }
+    for (const auto& [id, body] : bodies_) {
+        if (!live.is_live(body.target)) continue;
+        for (const auto& [part, slice] : body.pieces)
+            if (slice.lsn > forgotten_) bytes += slice.bytes;
+    }
+    return bytes;
 }
 
 std::optional<Seq> JournalIndex::first(QueueUid queue) const {

@@ -7,6 +7,7 @@
 #pragma once
 
 #include "storage/journal/commit_outline.h"
+#include "storage/live_index.h"
 
 #include <map>
 #include <unordered_map>
@@ -29,7 +30,9 @@ public:
         Lsn begin;
         std::uint32_t offset = 0;
         /// This counts the bytes of an exact stretch, and otherwise the commits after `begin`.
-        std::uint32_t length = 0;
+        std::uint32_t length : 31 = 0;
+        /// Another queue's stretch has the same slice, and counts its bytes.
+        bool is_repeat : 1 = false;
         std::uint32_t crc_before = 0;
         std::uint32_t crc_after = 0;
     };
@@ -55,6 +58,9 @@ public:
     std::size_t memory_bytes() const { return stretches_ * sizeof(Stretch); }
     /// Returns true if so many queues alternate that even the inexact stretches take much memory.
     bool is_too_large() const { return memory_bytes() > 2 * budget_bytes_; }
+    /// Estimates the bytes of live messages. It judges a stretch by its first message, and a shared
+    /// slice by its first queue, and omits what it cannot locate exactly. So it tends to be low.
+    std::uint64_t live_bytes(const LiveIndex& live) const;
     /// Returns a lower bound of the queue's seqs in the journal, or nothing if it has none there.
     std::optional<Seq> first(QueueUid queue) const;
     /// Returns the stretches in ascending order, starting with the one that may hold `from`.
@@ -81,10 +87,12 @@ private:
         std::map<std::uint32_t, JournalSlice> pieces;
         /// This commit has the message that the content belongs to.
         Lsn message;
+        /// This is the message's place in its last queue.
+        Target target;
     };
 
-    void add(const MessageRun& run);
-    void add_stretch(Queue& queue, Seq first, const JournalSlice& slice);
+    void add(const MessageRun& run, bool is_repeat);
+    void add_stretch(Queue& queue, Stretch stretch, const JournalSlice& slice);
 
     std::size_t budget_bytes_;
     std::size_t stretches_ = 0;

@@ -13,6 +13,8 @@ constexpr std::uint64_t kQuietBytes = std::uint64_t{64} << 10;
 /// It gives space back after this time, and one more millisecond for each queue in a snapshot.
 constexpr Milliseconds kQuietTime{1500};
 constexpr std::uint64_t kRoundDivisor = 32;
+/// A quiet store keeps a journal in which at most one byte in this many belongs to no live message.
+constexpr std::uint64_t kSparseShare = 8;
 /// Smaller tables are not worth a snapshot.
 constexpr std::uint64_t kUntidyTableBytes = std::uint64_t{8} << 20;
 
@@ -52,9 +54,10 @@ void Retirer::relieve(Relief relief) {
 }
 
 void Retirer::add_relief(Relief relief) {
-    const Relief before = relief_.value_or(Relief());
-    relief_ = {
-        before.empties_journal || relief.empties_journal, before.is_thorough || relief.is_thorough};
+    if (!relief_) relief_ = Relief();
+    relief_->empties_journal |= relief.empties_journal;
+    relief_->empties_sparse_journal |= relief.empties_sparse_journal;
+    relief_->is_thorough |= relief.is_thorough;
 }
 
 void Retirer::fill_ballast() {
@@ -104,7 +107,7 @@ void Retirer::count_quiet_time() {
     quiet_for_ = is_quiet && !round_ ? quiet_for_ + kWatchInterval : Milliseconds(0);
     if (quiet_for_ < kQuietTime + Milliseconds(queue_count_) || !is_untidy()) return;
     quiet_for_ = {};
-    add_relief({.empties_journal = journal_.log().bytes() > kSegmentBytesMax});
+    add_relief({.empties_sparse_journal = journal_.log().bytes() > kSegmentBytesMax});
 }
 
 void Retirer::begin_round(Lock& lock) {
@@ -116,7 +119,8 @@ void Retirer::begin_round(Lock& lock) {
         std::min(journal_.log().next_segment_end(applied_).value_or(durable), durable);
     const bool fits =
         ledger_.can_write(ledger_.reserved_bytes(first), true, journal_.log().bytes());
-    const Lsn goal = relief && relief->empties_journal ? (fits ? durable : first) : applied_;
+    const bool empties = relief && (relief->empties_journal || relief->empties_sparse_journal);
+    const Lsn goal = empties ? (fits ? durable : first) : applied_;
     const Lsn wanted = std::max(needed, goal);
     const bool has_news =
         relief && cold_.db() != nullptr && (relief->is_thorough ? swept_ : relieved_) < durable;
@@ -129,6 +133,12 @@ void Retirer::begin_round(Lock& lock) {
     lock.unlock();
     // A segment may have been sealed after all of it was retired.
     give_back(wanted, relief.has_value());
+}
+
+Result<bool> Retirer::is_journal_sparse(const StateSnapshot& snapshot) const {
+    const std::uint64_t bytes = journal_.log().bytes();
+    LVT_TRY_ASSIGN(const std::uint64_t live_bytes, reader_.live_bytes(LiveIndex(snapshot.queues)));
+    return live_bytes < bytes - bytes / kSparseShare;
 }
 
 Lsn Retirer::choose_target(const Round& round, const StateSnapshot& snapshot) const {
@@ -157,9 +167,14 @@ Lsn Retirer::choose_target(const Round& round, const StateSnapshot& snapshot) co
 
 Result<void> Retirer::finish_round(Lock& lock) {
     const StateSnapshot snapshot = *std::exchange(provided_, std::nullopt);
-    const Round round = *round_;
+    Round round = *round_;
     // Only this thread changes applied_.
     lock.unlock();
+    const Relief relief = round.relief.value_or(Relief());
+    if (relief.empties_sparse_journal && !relief.empties_journal) {
+        LVT_TRY_ASSIGN(const bool is_sparse, is_journal_sparse(snapshot));
+        if (!is_sparse) round.wanted = round.needed;
+    }
     const Lsn target = choose_target(round, snapshot);
     const bool advances = target > applied_;
     // Without a retirement the snapshot is not stored, so it must not be ahead of the journal. A
@@ -174,16 +189,15 @@ Result<void> Retirer::finish_round(Lock& lock) {
     table_bytes_ = table_bytes;
     queue_count_ = snapshot.queues.size();
     round_.reset();
-    const bool is_thorough = round.relief && round.relief->is_thorough;
     const bool goes_on = round.relief && advances && target < round.wanted;
     if (round.relief && !advances && snapshot.is_ahead_of_journal) {
-        add_relief(*round.relief);
+        add_relief(relief);
     } else if (round.relief && !goes_on) {
         relieved_ = snapshot.as_of;
-        if (is_thorough) swept_ = snapshot.as_of;
+        if (relief.is_thorough) swept_ = snapshot.as_of;
     }
     lock.unlock();
-    if (is_used) on_retired_(target, is_thorough);
+    if (is_used) on_retired_(target, relief.is_thorough);
     give_back(target, round.relief.has_value());
     store_.events().on_retired(target);
     if (!goes_on) return {};

@@ -1,9 +1,10 @@
 // The Retirer moves old commits from the journal to the ColdStore, on its own thread. It does so when
-// the journal exceeds its size, when space is short, and when a large store has become quiet. The
-// same thread fills the ballast.
+// the journal exceeds its size, when space is short, and when that frees space in a large store
+// that has become quiet. The same thread fills the ballast.
 #pragma once
 
 #include "storage/store/cold_store.h"
+#include "storage/store/store_reader.h"
 
 namespace lvt::storage {
 
@@ -14,6 +15,8 @@ public:
     struct Relief {
         /// All commits are retired, as far as there is space for that.
         bool empties_journal = false;
+        /// The same happens unless nearly all of the journal consists of live messages.
+        bool empties_sparse_journal = false;
         /// The tables lose all settled messages, however many writes that takes.
         bool is_thorough = false;
     };
@@ -22,12 +25,13 @@ public:
 
     Retirer(
         StoreContext& store, Ballast& ballast, DiskLedger& ledger, Journal& journal,
-        ColdStore& cold, OnRetired on_retired)
+        ColdStore& cold, StoreReader& reader, OnRetired on_retired)
         : store_(store),
           ballast_(ballast),
           ledger_(ledger),
           journal_(journal),
           cold_(cold),
+          reader_(reader),
           on_retired_(std::move(on_retired)) {}
 
     /// It must be called before the journal starts.
@@ -73,6 +77,8 @@ private:
     std::optional<Lsn> needed_target() const;
     void begin_round(Lock& lock);
     Result<void> finish_round(Lock& lock);
+    /// Returns true if emptying the journal would free enough space to be worth the writes.
+    Result<bool> is_journal_sparse(const StateSnapshot& snapshot) const;
     /// A retirement has its messages on disk twice until it ends, and no table can be deleted while
     /// it waits for space. So it takes only the segments that fit.
     Lsn choose_target(const Round& round, const StateSnapshot& snapshot) const;
@@ -84,6 +90,7 @@ private:
     DiskLedger& ledger_;
     Journal& journal_;
     ColdStore& cold_;
+    StoreReader& reader_;
     OnRetired on_retired_;
 
     /// Its mutex guards the rest.

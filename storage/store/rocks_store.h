@@ -78,11 +78,17 @@ private:
     DiskLedger ledger_{store_, ballast_, [this] { retirer_.on_ballast_used(); }};
     Journal journal_;
     ColdStore cold_;
-    Retirer retirer_{
-        store_, ballast_, ledger_, journal_, cold_, std::bind_front(&RocksStore::on_retired, this)};
-    StoreCopier copier_{store_, ledger_, journal_, cold_, retirer_};
     StoreReader reader_{
         store_, journal_, cold_, [this] { retirer_.retire_up_to(journal_.durable()); }};
+    Retirer retirer_{
+        store_,
+        ballast_,
+        ledger_,
+        journal_,
+        cold_,
+        reader_,
+        std::bind_front(&RocksStore::on_retired, this)};
+    StoreCopier copier_{store_, ledger_, journal_, cold_, retirer_};
     Reclaimer reclaimer_{store_, journal_, cold_};
     Scratch scratch_;
     EndMark end_mark_{store_.fs, store_.options.dir};

@@ -38,6 +38,12 @@ void StoreReader::forget(Lsn retired) {
     index_bytes_ = recovered_.index().memory_bytes();
 }
 
+Result<std::uint64_t> StoreReader::live_bytes(const LiveIndex& live) {
+    const std::lock_guard lock(recovered_mutex_);
+    LVT_TRY(follow());
+    return recovered_.index().live_bytes(live);
+}
+
 JournalReader::Sources StoreReader::sources() {
     const auto retired_piece =
         [this](std::uint64_t body_id, std::uint32_t part) -> Result<std::optional<Bytes>> {

@@ -33,6 +33,8 @@ public:
     OutlineFeed& outlines() { return outlines_; }
     /// When it returns, the commits up to `retired` are not read from the journal any more.
     void forget(Lsn retired);
+    /// See JournalIndex::live_bytes(). The result is 0 unless the journal is being indexed.
+    Result<std::uint64_t> live_bytes(const LiveIndex& live);
     /// See StoreChecker::Parts::read_journal.
     Result<std::optional<Lsn>> read_some(Lsn after);
     std::uint64_t memory_bytes() const { return index_bytes_; }

@@ -48,6 +48,30 @@ TEST(JournalIndex, AQueueThatIsAloneHasAStretchInManyCommits) {
     EXPECT_EQ(next, kCommits + 1);
 }
 
+TEST(JournalIndex, CountsTheBytesOfLiveMessagesOnce) {
+    JournalIndex index;
+    Commits commits(index);
+    commits.add({{kReadQueue, 1}});
+    commits.add({{kReadQueue, 2}, {kOther, 1}});
+    commits.add({{kOther, 2}});
+    EXPECT_EQ(index.live_bytes(LiveIndex({QueueState{kReadQueue}, QueueState{kOther}})), 3 * 99u);
+    EXPECT_EQ(
+        index.live_bytes(LiveIndex({QueueState{kReadQueue, 3, 2}, QueueState{kOther}})), 2 * 99u);
+    EXPECT_EQ(index.live_bytes(LiveIndex()), 0u);
+}
+
+TEST(JournalIndex, CountsThePiecesThatALiveMessageHasInTheJournal) {
+    JournalIndex index;
+    index.add(PiecePlace{5, 0, {Lsn{1}, 1, 1000}});
+    index.add(PiecePlace{5, 1, {Lsn{2}, 1, 100}});
+    index.add(CommitOutline{Lsn{3}, 10, {{kReadQueue, {1, 1}, {Lsn{3}, 1, 10}, 5}}});
+    const LiveIndex live({QueueState{kReadQueue}});
+    EXPECT_EQ(index.live_bytes(live), 1110u);
+    EXPECT_EQ(index.live_bytes(LiveIndex()), 0u);
+    index.forget(Lsn{1});
+    EXPECT_EQ(index.live_bytes(live), 110u);
+}
+
 TEST(JournalIndex, AStretchEndsWithTheLastMessageOfTheQueue) {
     JournalIndex index(0);
     Commits commits(index);

@@ -32,6 +32,30 @@ protected:
     StoreOptions options_;
 };
 
+/// Its journal is large enough to be retired when the store is quiet, and has only live messages.
+class QuietStoreTest : public RocksStoreTest {
+protected:
+    void SetUp() override {
+        options_.journal_bytes_max = 4 * kSegmentBytesMax;
+        options_.segment_bytes = 4 << 20;
+        const StoreModel::Mix mix{
+            .body_bytes_max = 60'000, .large_one_in = 0, .settles = 0, .deletes_queues = false};
+        life_.emplace(fs_, options_, 7, mix);
+        ASSERT_TRUE(life_->open());
+        life_->store().follow_journal();
+        while (life_->store().journal_bytes() <= 2 * kSegmentBytesMax) {
+            for (int i = 0; i < 10; ++i) life_->commit();
+            ASSERT_TRUE(life_->wait_durable());
+        }
+    }
+
+    bool wait_until_retired() {
+        return life_->wait([this] { return life_->retired == life_->model.last(); });
+    }
+
+    std::optional<RocksLife> life_;
+};
+
 }  // namespace
 
 TEST_F(RocksStoreTest, AnEmptyStartMakesNoRocksDb) {
@@ -181,6 +205,26 @@ TEST_F(RocksStoreTest, RetiresByItselfAboveItsBudget) {
     life.check();
     ASSERT_TRUE(life.open());
     life.check();
+}
+
+TEST_F(QuietStoreTest, KeepsTheJournalUntilItsMessagesAreSettled) {
+    ASSERT_TRUE(life_->wait([this] { return life_->rounds > 0; }));
+    EXPECT_EQ(life_->retired, Lsn{0});
+    EXPECT_EQ(life_->store().cold_bytes(), 0u);
+    life_->check();
+    life_->append(life_->model.drain_commit());
+    ASSERT_TRUE(wait_until_retired());
+    EXPECT_LE(life_->store().journal_bytes(), options_.segment_bytes);
+}
+
+TEST_F(QuietStoreTest, IsNotQuietWhileItIsRead) {
+    life_->append(life_->model.drain_commit());
+    const auto now = [] { return SystemClock().now().monotonic; };
+    const std::size_t rounds = life_->rounds;
+    for (const Milliseconds end = now() + Milliseconds(3000); now() < end;)
+        life_->read_all({life_->model.queues().front(), 1, 2, 1});
+    EXPECT_EQ(life_->rounds, rounds);
+    EXPECT_TRUE(wait_until_retired());
 }
 
 TEST_F(RocksStoreTest, ACopyIsWholeAlthoughARetirementRunsMeanwhile) {
