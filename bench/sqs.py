@@ -17,12 +17,9 @@ made beforehand: what is measured is the broker.
 from __future__ import annotations
 
 import argparse
-import ctypes
-import json
 import os
 import re
 import selectors
-import socket
 import ssl
 import statistics
 import sys
@@ -63,57 +60,10 @@ OPTIONS = arguments()
 BATCH = 1 if OPTIONS.single else 10
 
 import certificates  # noqa: E402
+from backlogs import cpu_s  # noqa: E402
 from leveret_broker import Broker  # noqa: E402
 from measuring import anonymous_kib  # noqa: E402
-
-
-def request(action: str, **fields: Any) -> bytes:
-    body = json.dumps(fields).encode()
-    head = (
-        f"POST / HTTP/1.1\r\nHost: sqs\r\n"
-        f"X-Amz-Target: AmazonSQS.{action}\r\n"
-        f"Content-Type: application/x-amz-json-1.0\r\n"
-        f"Content-Length: {len(body)}\r\n\r\n"
-    )
-    return head.encode() + body
-
-
-class Client:
-    """One connection, with at most one request under way."""
-
-    def __init__(self, port: int, context: ssl.SSLContext | None) -> None:
-        plain = socket.create_connection(("127.0.0.1", port))
-        plain.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.socket = plain
-        if context:
-            self.socket = context.wrap_socket(
-                plain, server_hostname="localhost"
-            )
-        self.input = b""
-
-    def send(self, octets: bytes) -> None:
-        self.socket.sendall(octets)
-
-    def read(self) -> bytes | None:
-        """An answer's body; None where more has to come."""
-        self.input += self.socket.recv(1 << 20)
-        head, found, body = self.input.partition(b"\r\n\r\n")
-        if not found:
-            return None
-        size = int(re.findall(rb"Content-Length: (\d+)", head)[0])
-        if len(body) < size:
-            return None
-        if not head.startswith(b"HTTP/1.1 200"):
-            raise RuntimeError(body.decode())
-        self.input = body[size:]
-        return body[:size]
-
-    def ask(self, action: str, **fields: Any) -> Any:
-        self.send(request(action, **fields))
-        while (body := self.read()) is None:
-            pass
-        return json.loads(body)
-
+from sqs_wire import Client, request  # noqa: E402
 
 Step = Callable[[Client, "bytes | None"], bool]
 
@@ -152,12 +102,7 @@ class Usage:
         self.switches = self.wake_ups()
 
     def cpu_s(self) -> float:
-        """Reads the process's CPU clock, since /proc counts in 10 ms."""
-        clock = ctypes.c_int()
-        libc = ctypes.CDLL(None)
-        if libc.clock_getcpuclockid(self.pid, ctypes.byref(clock)):
-            raise RuntimeError("the broker has exited")
-        return time.clock_gettime(clock.value)
+        return cpu_s([self.pid])
 
     def wake_ups(self) -> int:
         tasks = Path(f"/proc/{self.pid}/task").glob("*/status")

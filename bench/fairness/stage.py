@@ -83,6 +83,16 @@ class Stage:
 
     def start(self, *settings: str) -> None:
         """The broker; and the neighbour when it is up."""
+        self.start_broker(*settings)
+        self.neighbour = leveret_broker.spawn(
+            [sys.executable, "-B", "-m", "fairness.neighbour",
+             str(self.broker.port), str(self.broker.process.pid)],
+            cwd=ROOT / "bench", text=True, stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE)
+        while not self.ask()["trips"]:
+            time.sleep(0.01)
+
+    def start_broker(self, *settings: str) -> None:
         limits = [] if self.cgroup.path else [
             "total_memory_available_override_value="
             f"{self.options.memory}MiB"]
@@ -99,13 +109,6 @@ class Stage:
             self.broker.await_ready()
         except RuntimeError:
             raise Refused("at the start: " + self.last_line()) from None
-        self.neighbour = leveret_broker.spawn(
-            [sys.executable, "-B", "-m", "fairness.neighbour",
-             str(self.broker.port), str(self.broker.process.pid)],
-            cwd=ROOT / "bench", text=True, stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE)
-        while not self.ask()["trips"]:
-            time.sleep(0.01)
 
     def begin(self) -> None:
         """What came before was preparation, and is not counted."""
