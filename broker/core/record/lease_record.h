@@ -19,6 +19,13 @@
 
 namespace lvt::broker {
 
+/// Removes the entries of these seqs.
+template <class Value>
+void erase_run(std::map<storage::Seq, Value>& entries, storage::SeqRun run) {
+    auto at = entries.lower_bound(run.first);
+    while (at != entries.end() && at->first < run.end()) at = entries.erase(at);
+}
+
 class LeaseRecord {
 public:
     using Counts = storage::QueueState::Counts;
@@ -43,9 +50,7 @@ public:
         ((part.seq & kEndBit) != 0 ? lease.until_ms : lease.secret) = value;
     }
     /// Removes the leases of settled messages.
-    void erase(storage::SeqRun run) {
-        leases_.erase(leases_.lower_bound(run.first), leases_.lower_bound(run.end()));
-    }
+    void erase(storage::SeqRun run) { erase_run(leases_, run); }
     /// Appends the parts in ascending order. They must follow the counts of messages.
     void append_to(std::vector<Counts>& out) const {
         for (const auto& [seq, lease] : leases_) out.push_back(parts_of(seq, lease)[0]);

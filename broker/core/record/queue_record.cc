@@ -92,7 +92,7 @@ void QueueRecord::settle(Lsn lsn, SeqRun run) {
     live_ -= lived;
     deduplication_.release(run);
     if (!counts_.empty()) {
-        counts_.erase(counts_.lower_bound(run.first), counts_.lower_bound(run.end()));
+        erase_run(counts_, run);
         leases_.erase(run);
     }
     if (lsn > as_of_) unsized_ += lived;

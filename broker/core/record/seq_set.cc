@@ -1,12 +1,16 @@
 #include "broker/core/record/seq_set.h"
 
 #include <algorithm>
+#include <bit>
+#include <limits>
 #include <utility>
 
 namespace lvt::broker {
 
 using storage::Seq;
 using storage::SeqRun;
+
+constexpr Seq kHighestSeq = std::numeric_limits<Seq>::max();
 
 std::vector<SeqRun> joined_runs(std::vector<SeqRun> runs) {
     if (runs.size() < 2) return runs;
@@ -22,86 +26,98 @@ std::vector<SeqRun> joined_runs(std::vector<SeqRun> runs) {
     return runs;
 }
 
-std::uint64_t SeqSet::insert_run(SeqRun run) {
-    Seq first = std::max(run.first, floor_);
-    Seq end = run.end();
-    if (first >= end) return 0;
-    std::uint64_t added = end - first;
-    auto at = runs_.upper_bound(first);
-    if (at != runs_.begin() && std::prev(at)->second >= first) --at;
-    while (at != runs_.end() && at->first <= end) {
-        const Seq overlap_first = std::max(at->first, std::max(run.first, floor_));
-        const Seq overlap_end = std::min(at->second, run.end());
-        if (overlap_first < overlap_end) added -= overlap_end - overlap_first;
-        first = std::min(first, at->first);
-        end = std::max(end, at->second);
-        // A run that begins the joined one keeps its place in the tree.
-        at = at->first == first ? std::next(at) : runs_.erase(at);
+Seq SeqSet::find(Seq from, bool value) const {
+    std::uint64_t word = from / kWordSeqs;
+    auto after = words_.upper_bound(word);
+    Bits mask = ~Bits{0} << from % kWordSeqs;
+    for (; word <= kHighestSeq / kWordSeqs; mask = ~Bits{0}) {
+        const Bits wanted = value ? bits_before(after) : ~bits_before(after);
+        if (const Bits found = wanted & mask)
+            return word * kWordSeqs + static_cast<unsigned>(std::countr_zero(found));
+        if (after == words_.end()) break;
+        word = wanted == 0 ? after->first : word + 1;
+        if (word == after->first) ++after;
     }
-    if (first == floor_)
-        floor_ = end;
-    else
-        runs_.insert_or_assign(at, first, end);
-    return added;
+    return kHighestSeq;
+}
+
+std::uint64_t SeqSet::assign_words(std::uint64_t first, std::uint64_t end, Bits mask, bool value) {
+    const auto split = [this](Words::iterator at, std::uint64_t word) {
+        if (at != words_.end() && at->first <= word) return at;
+        return words_.emplace_hint(at, word, bits_before(at));
+    };
+    const auto join = [this](Words::iterator at) {
+        if (at->second == bits_before(at)) words_.erase(at);
+    };
+    std::uint64_t changed = 0;
+    auto at = split(words_.lower_bound(first), first);
+    while (at->first < end) {
+        const auto next = split(std::next(at), end);
+        const Bits flipped = mask & (value ? ~at->second : at->second);
+        changed += static_cast<unsigned>(std::popcount(flipped)) * (next->first - at->first);
+        at->second ^= flipped;
+        join(std::exchange(at, next));
+    }
+    join(at);
+    return changed;
+}
+
+std::uint64_t SeqSet::assign(Seq first, Seq end, bool value) {
+    std::uint64_t changed = 0;
+    while (first < end && (value || !words_.empty())) {
+        const std::uint64_t word = first / kWordSeqs;
+        const std::uint64_t offset = first % kWordSeqs;
+        const std::uint64_t bits = std::min(end - first, kWordSeqs - offset);
+        const std::uint64_t words = bits == kWordSeqs ? (end - first) / kWordSeqs : 1;
+        const Bits mask = ~Bits{0} >> (kWordSeqs - bits) << offset;
+        changed += assign_words(word, word + words, mask, value);
+        first += words * bits;
+    }
+    return changed;
+}
+
+std::uint64_t SeqSet::insert_run(SeqRun run) {
+    if (run.first > floor_) return assign(run.first, run.end(), true);
+    if (run.end() <= floor_) return 0;
+    const Seq floor = words_.empty() ? run.end() : find(run.end(), false);
+    const Seq before = std::exchange(floor_, floor);
+    return floor - before - assign(before, floor, false);
 }
 
 std::vector<SeqRun> SeqSet::missing(SeqRun run) const {
     std::vector<SeqRun> out;
-    Seq at = std::max(run.first, floor_);
-    auto next = runs_.upper_bound(at);
-    if (next != runs_.begin()) at = std::max(at, std::prev(next)->second);
-    while (at < run.end()) {
-        const Seq end = next == runs_.end() ? run.end() : std::min(run.end(), next->first);
-        if (at < end) out.push_back({at, end - at});
-        if (next == runs_.end()) break;
-        at = (next++)->second;
+    for (Seq at = find(std::max(run.first, floor_), false); at < run.end();) {
+        const Seq end = std::min(find(at, true), run.end());
+        out.push_back({at, end - at});
+        at = find(end, false);
     }
     return out;
 }
 
 std::uint64_t SeqSet::erase_run(SeqRun run) {
     if (run.count == 0) return 0;
-    std::uint64_t erased = 0;
-    if (run.first < floor_) {
-        const Seq floor = std::exchange(floor_, run.first);
-        erased += std::min(floor, run.end()) - run.first;
-        if (run.end() < floor) runs_.emplace(run.end(), floor);
-    }
-    auto at = runs_.upper_bound(run.first);
-    if (at != runs_.begin() && std::prev(at)->second > run.first) --at;
-    while (at != runs_.end() && at->first < run.end()) {
-        const auto [first, end] = *at;
-        at = runs_.erase(at);
-        erased += std::min(end, run.end()) - std::max(first, run.first);
-        if (first < run.first) runs_.emplace(first, run.first);
-        if (run.end() < end) runs_.emplace(run.end(), end);
-    }
-    return erased;
+    if (run.first < floor_) assign(run.first, std::exchange(floor_, run.first), true);
+    return assign(run.first, run.end(), false);
 }
 
 void SeqSet::raise_floor(Seq floor) {
-    if (floor <= floor_) return;
-    floor_ = floor;
-    while (!runs_.empty() && runs_.begin()->second <= floor_) runs_.erase(runs_.begin());
-    absorb_into_floor();
-}
-
-void SeqSet::absorb_into_floor() {
-    if (runs_.empty() || runs_.begin()->first > floor_) return;
-    floor_ = std::max(floor_, runs_.begin()->second);
-    runs_.erase(runs_.begin());
+    if (floor > floor_) insert_run({floor_, floor - floor_});
 }
 
 std::uint64_t SeqSet::size() const {
     std::uint64_t size = floor_ - 1;
-    for (const auto& [first, end] : runs_) size += end - first;
+    for (auto at = words_.begin(); at != words_.end(); ++at) {
+        if (at->second == 0) continue;
+        const std::uint64_t words = std::next(at)->first - at->first;
+        size += words * static_cast<unsigned>(std::popcount(at->second));
+    }
     return size;
 }
 
 std::vector<SeqRun> SeqSet::runs() const {
     std::vector<SeqRun> out;
-    out.reserve(runs_.size());
-    for (const auto& [first, end] : runs_) out.push_back({first, end - first});
+    for (Seq first = find(floor_, true); first != kHighestSeq; first = find(out.back().end(), true))
+        out.push_back({first, find(first, false) - first});
     return out;
 }
 
