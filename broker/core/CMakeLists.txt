@@ -84,6 +84,7 @@ leveret_library(leveret_core CORE_HEADERS
         queue/message_tail.cc
         queue/page_codec.cc
         queue/paged_ring.cc
+        queue/sorted_ring.cc
         queue/pending_dead_letters.cc
         queue/queue.cc
         record/queue_record.cc

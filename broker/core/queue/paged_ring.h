@@ -6,12 +6,12 @@
 // until that comes back.
 #pragma once
 
-#include "broker/core/queue/consumer.h"
-#include "protocol/base/prefetch.h"
+#include "broker/core/queue/sorted_ring.h"
 
 #include <algorithm>
 #include <memory>
 #include <optional>
+#include <utility>
 #include <vector>
 
 namespace lvt::broker {
@@ -53,7 +53,7 @@ class PagedRing {
 public:
     bool empty() const { return front_.empty() && !paged_; }
     std::size_t size() const { return front_.size() + (paged_ ? paged_->size() : 0); }
-    void shrink_to_fit() { front_.empty() ? front_.clear() : front_.fit(); }
+    void shrink_to_fit() { front_.shrink_to_fit(); }
     /// The first one is in memory.
     bool has_front() const { return !front_.empty(); }
     QueuedMessage& front() { return front_.front(); }
@@ -61,17 +61,12 @@ public:
     void push_back(QueuedMessage&& entry) {
         (paged_ ? paged_->back : front_).push_back(std::move(entry));
     }
-    QueuedMessage pop_front() {
-        // Messages that have waited have left the processor's caches.
-        if (front_.size() > kPrefetchAhead)
-            __builtin_prefetch(front_[kPrefetchAhead].message.get());
-        return front_.pop_front();
-    }
+    QueuedMessage pop_front() { return front_.pop_front(); }
     /// The first one in memory whose seq is not below; null: there is none.
     const QueuedMessage* find_from(storage::Seq seq) const;
     /// Returns true if more than `count` messages are below `seq`. A page counts as enough.
     bool has_more_below(storage::Seq seq, std::size_t count) const {
-        return count < front_.size() ? front_[count].seq < seq
+        return count < front_.size() ? front_.has_more_below(seq, count)
                                      : paged_ && paged_->pages.front().from < seq;
     }
     /// Takes out the one of that seq. Nothing: it is not here, or in a page.
@@ -79,9 +74,8 @@ public:
     /// Calls visit(QueuedMessage&) for what is in memory on both sides of the pages.
     template <class Visit>
     void for_each_outside_pages(Visit&& visit) {
-        for (std::size_t i = 0; i < front_.size(); ++i) visit(front_[i]);
-        if (!paged_) return;
-        for (std::size_t i = 0; i < paged_->back.size(); ++i) visit(paged_->back[i]);
+        front_.for_each(visit);
+        if (paged_) paged_->back.for_each(visit);
     }
     /// Puts back what was taken from here: ascending by seq.
     void merge(std::vector<QueuedMessage> entries);
@@ -89,10 +83,10 @@ public:
     /// Calls visit(const QueuedMessage&) for what is in memory; ascending, but for what waits for its page.
     template <class Visit>
     void for_each_resident(Visit&& visit) const {
-        for (std::size_t i = 0; i < front_.size(); ++i) visit(front_[i]);
+        front_.for_each(visit);
         if (!paged_) return;
-        for (const QueuedMessage& entry : paged_->held) visit(entry);
-        for (std::size_t i = 0; i < paged_->back.size(); ++i) visit(paged_->back[i]);
+        std::as_const(paged_->held).for_each(visit);
+        std::as_const(paged_->back).for_each(visit);
     }
 
     // Pages.
@@ -125,27 +119,23 @@ public:
 
     // Requires that nothing of it is in pages.
 
-    const QueuedMessage& operator[](std::size_t index) const { return front_[index]; }
-    /// Of the first one whose seq is not below.
-    std::size_t position(storage::Seq seq) const;
+    /// See SortedRing::flat().
+    Ring<QueuedMessage>& flat() { return front_.flat(); }
     void push_front(QueuedMessage entry) { front_.push_front(std::move(entry)); }
-    QueuedMessage pop_back() { return front_.pop_back(); }
 
 private:
     struct Paged {
         Ring<QueuePage> pages;
-        Ring<QueuedMessage> back;
-        /// Ascending; each belongs behind the first message of the first page.
-        std::vector<QueuedMessage> held;
+        SortedRing back;
+        /// Each belongs behind the first message of the first page.
+        SortedRing held;
         /// Of the pages' messages.
         std::uint64_t count = 0;
 
         std::size_t size() const { return back.size() + held.size() + count; }
     };
 
-    static void merge_into(Ring<QueuedMessage>& ring, std::vector<QueuedMessage> entries);
-
-    Ring<QueuedMessage> front_;
+    SortedRing front_;
     /// Null where there are no pages.
     std::unique_ptr<Paged> paged_;
 };

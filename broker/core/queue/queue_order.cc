@@ -202,16 +202,16 @@ bool QueueOrder::is_evictable(const QueuedMessage& entry, Seq stored_end) const 
 }
 
 std::uint64_t QueueOrder::page_out(Seq stored_end, std::uint64_t keep_bytes) {
-    PagedRing& head = head_.lowest();
     if (head_.has_priorities()) return 0;
-    if (!cold_.active() && (head.has_pages() || !tail_.empty())) return 0;
+    if (!cold_.active() && (head_.lowest().has_pages() || !tail_.empty())) return 0;
     const std::uint64_t before = resident_.bytes();
     const auto evictable = [&](const QueuedMessage& one) { return is_evictable(one, stored_end); };
     if (!cold_.active()) {
+        Ring<QueuedMessage>& head = head_.lowest().flat();
         std::size_t keep = 0;
         for (std::uint64_t kept = 0; keep < head.size() && kept < keep_bytes; ++keep)
             kept += head[keep].message->charge();
-        keep = std::max(keep, head.position(delivered_end_));
+        keep = std::max(keep, position_in(head, delivered_end_));
         if (keep == head.size() || head[keep].seq >= stored_end) return 0;
         while (keep < head.size() && !evictable(head[keep])) ++keep;
         std::size_t end = keep;

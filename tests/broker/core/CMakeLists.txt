@@ -133,6 +133,7 @@ leveret_test(core_unit_test
         queue/queue_order_test.cc
         queue/queue_record_test.cc
         queue/seq_set_test.cc
+        queue/sorted_ring_test.cc
         queue/ttl_history_test.cc
         replication/committed_entries_test.cc
         replication/log_salvage_test.cc
