@@ -4,6 +4,10 @@
 #include "broker/core/delivery/confirms.h"
 #include "broker/core/delivery/leases.h"
 #include "broker/core/delivery/successors.h"
+#include "protocol/base/prefetch.h"
+
+#include <functional>
+#include <span>
 
 namespace lvt::broker {
 
@@ -31,6 +35,23 @@ template <class Command>
     const ChannelId channel = publish.channel;
     if (session && precedes_acks(std::move(publish)))
         sessions.order().begin_loss(sender_of(*session, channel));
+}
+
+/// Acks in random order would each wait for memory twice: for the delivery, and for its message.
+/// So both are loaded while earlier commands run. `rest` begins with the current command, and has
+/// more than kPrefetchAhead.
+[[gnu::noinline]] void prefetch_settled(
+    Sessions& sessions, LaneIndex lane, std::span<const LaneCommand> rest) {
+    const auto prefetch = [&](std::size_t ahead, auto load) {
+        const auto* const settle = std::get_if<Settle>(&rest[ahead]);
+        const ChannelState* const channel =
+            settle ? sessions.addressed(lane, settle->session, settle->channel) : nullptr;
+        if (!channel) return;
+        const Consumer* const consumer = channel->consumer(settle->slot);
+        std::invoke(load, consumer ? consumer->unacked : channel->gets, settle->first);
+    };
+    prefetch(kPrefetchAhead, &UnackedList::prefetch);
+    prefetch(kPrefetchAhead / 2, &UnackedList::prefetch_message);
 }
 
 }  // namespace
@@ -143,10 +164,13 @@ void CoreState::dispatch_to_channel(ChannelState& channel, Command& command) {
     for (LaneCommand& command : batch) {
         if (&command == last) [[unlikely]]
             pace(lane, command);
-        if (auto* const publish = std::get_if<Publish>(&command)) [[likely]]
+        if (auto* const publish = std::get_if<Publish>(&command)) [[likely]] {
             dispatch(lane, *publish);
-        else
-            perform(lane, command);
+            continue;
+        }
+        const std::span<const LaneCommand> rest(&command, std::to_address(batch.end()));
+        if (rest.size() > kPrefetchAhead) prefetch_settled(sessions_, lane, rest);
+        perform(lane, command);
     }
     batch.clear();
 }

@@ -130,6 +130,17 @@ public:
         const bool found = at < ring_.size() && ring_[at].index == index && !ring_[at].settled;
         return found ? &ring_[at] : nullptr;
     }
+    /// These two load a delivery, and later its message, into the processor's cache.
+    void prefetch(DeliveryIndex index) const {
+        const Unacked* const likely = likely_entry(index);
+        if (!likely) return;
+        __builtin_prefetch(likely);
+        __builtin_prefetch(&likely->settled);
+    }
+    void prefetch_message(DeliveryIndex index) const {
+        if (const Unacked* const likely = likely_entry(index))
+            __builtin_prefetch(likely->entry.message.get());
+    }
     /// Calls visit(Unacked&) for what is not settled. It must leave the messages as they are.
     template <class Visit>
     void for_each(Visit&& visit) {
@@ -164,6 +175,12 @@ private:
         return sizeof(Unacked) + (unacked.entry.message ? unacked.entry.message->charge() : 0);
     }
     void sweep();
+    /// Returns where the delivery is unless holes were swept out, or null.
+    const Unacked* likely_entry(DeliveryIndex index) const {
+        if (ring_.empty()) return nullptr;
+        const DeliveryIndex at = index - ring_.front().index;
+        return at < ring_.size() ? &ring_[at] : nullptr;
+    }
     /// Of the first entry whose index is not below.
     std::size_t position(DeliveryIndex index) const;
 

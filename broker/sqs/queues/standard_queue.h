@@ -115,7 +115,7 @@ private:
     void lose_all(const amqp::AmqpError& error) override;
 
     /// The key is the number of the consumer's slot at the core.
-    std::map<broker::ConsumerSlot, Slot> slots_;
+    std::unordered_map<broker::ConsumerSlot, Slot> slots_;
     std::vector<broker::ConsumerSlot> free_slots_;
     broker::ConsumerSlot last_slot_ = 0;
     /// The core replies to cancels in this order.
