@@ -328,7 +328,7 @@ Result<void> Topology::apply_one(const DeleteBinding& command) {
     const Ends ends = find_ends(find_vhost(command.vhost), command);
     if (!ends.found() || !ends.source->unbind(key_of(command))) return {};
     auto& from = ends.bound_from();
-    from.erase(std::find(from.begin(), from.end(), ends.source));
+    from.erase(std::ranges::find_last(from, ends.source).begin());
     note_orphan(*ends.source);
     return {};
 }

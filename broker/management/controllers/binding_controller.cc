@@ -102,6 +102,22 @@ void list_destination(
     answer_rows(call, std::move(all), std::move(keep));
 }
 
+/// Has the bindings of one exchange, without looking at any others.
+struct SourceBindings {
+    using Row = BindingRow;
+    BindingSource all;
+    Bytes source;
+
+    template <class Sink>
+    bool resume(Sink& rows) {
+        const VirtualHost* const host = all.core.topology().find_vhost(all.vhost);
+        if (!host) return false;
+        if (source.empty()) return all.resume_queues(*host, rows);
+        const Exchange* const exchange = host->find_exchange(source);
+        return exchange && all.resume_exchange(*host, *exchange, rows);
+    }
+};
+
 void list_bindings(const CallPtr& call) { answer_rows_of_vhosts<BindingSource>(call); }
 
 // Whether the ends are there does not matter to lists: those have no bindings.
@@ -109,9 +125,10 @@ void list_bindings(const CallPtr& call) { answer_rows_of_vhosts<BindingSource>(c
 void list_queue_bindings(const CallPtr& call) { list_destination(call, true, call->names[1]); }
 
 void list_bindings_from(const CallPtr& call) {
-    const Bytes name = exchange_name(call->names[1]);
-    answer_rows_of_vhosts<BindingSource>(
-        call, [name](const BindingRow& row) { return source_of(row) == name; });
+    Sources<SourceBindings> all;
+    for (Bytes& vhost : call->open_vhosts())
+        all.sources.push_back({{call->api.core, std::move(vhost)}, exchange_name(call->names[1])});
+    answer_rows(call, std::move(all));
 }
 
 void list_bindings_to(const CallPtr& call) {

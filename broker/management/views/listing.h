@@ -96,7 +96,6 @@ struct BindingSource {
         return false;
     }
 
-private:
     template <class Sink>
     bool resume_queues(const VirtualHost& host, Sink& rows) {
         return resume_map(

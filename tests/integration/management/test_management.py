@@ -480,6 +480,9 @@ class ExchangesAndBindings(ManagementCase):
             self.get(between + "/a.b"))
         self.assertEqual(4, len(self.get("/queues/%2F/hq/bindings")))
         self.assertEqual(3, len(self.get("/exchanges/%2F/hx/bindings/source")))
+        self.assertEqual([], self.get("/exchanges/%2F/missing/bindings/source"))
+        implicit = self.get("/exchanges/%2F/amq.default/bindings/source")
+        self.assertEqual([""], [one["source"] for one in implicit if one["destination"] == "hq"])
         self.assertEqual(3, len(self.get(between)))
         for key in ("a.b", "~", place.split("/")[1]):
             self.done(204, "DELETE", f"{between}/{key}")
