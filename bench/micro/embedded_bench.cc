@@ -201,7 +201,7 @@ public:
 
     void Finalize() override {
         print(cpu_, "pipelined/in_process", "pipelined/loopback", "CPU time, goal at most 0.5");
-        print(real_, "round_trip/in_process", "round_trip/zeromq", "time, goal at most 3");
+        print(real_, "round_trip/in_process", "round_trip/zeromq", "time, goal at most 2");
         print(real_, "durable/sqlite", "durable/in_process", "time per message, goal at least 5");
     }
 

@@ -88,7 +88,7 @@ public:
         write(number, method);
     }
 
-    void publish(std::uint16_t number, const CarriedMessage& message, bool mandatory) {
+    void publish(std::uint16_t number, const MessageContent& message, bool mandatory) {
         amqp::BasicPublish method;
         method.exchange = message.exchange;
         method.routing_key = message.routing_key;
@@ -256,7 +256,7 @@ private:
         if (step.has_error()) return on_broken(step.error().text);
         if (step->kind == amqp::AssemblyStep::Kind::content_header) {
             if (step->body_size > kCarriedBodyMax) return on_broken("a message is too large");
-            channel.message = {{}, {}, Bytes(step->properties.bytes()), {}, false};
+            channel.message = {{.properties = Bytes(step->properties.bytes())}};
             begin_body(channel, step->body_size);
         }
         if (!channel.discards_body) channel.message.body.append(step->body);
@@ -455,7 +455,7 @@ void AmqpEndpoint::send(std::uint16_t channel, const amqp::Method& method) {
     connection_->send(channel, method);
 }
 
-void AmqpEndpoint::publish(std::uint16_t channel, const CarriedMessage& message, bool mandatory) {
+void AmqpEndpoint::publish(std::uint16_t channel, const MessageContent& message, bool mandatory) {
     connection_->publish(channel, message, mandatory);
 }
 

@@ -29,12 +29,16 @@ struct EndpointError {
     fail_assertion(error.text.c_str(), at.file_name(), static_cast<int>(at.line()));
 }
 
-struct CarriedMessage {
+/// This is what a publisher sends.
+struct MessageContent {
     Bytes exchange;
     Bytes routing_key;
     /// They are valid and in wire format (see amqp::Properties).
     Bytes properties;
     Bytes body;
+};
+
+struct CarriedMessage : MessageContent {
     bool redelivered = false;
     // A shovel moves here what its parameter overwrites, so that it can park the source's message.
     std::optional<Bytes> original_exchange = {};
@@ -101,7 +105,7 @@ public:
     /// Sends a method that has no reply.
     void send(std::uint16_t channel, const amqp::Method& method);
     /// The message must not be spilled.
-    void publish(std::uint16_t channel, const CarriedMessage& message, bool mandatory);
+    void publish(std::uint16_t channel, const MessageContent& message, bool mandatory);
     /// Replaces the channel's events. They are also cleared when the channel closes.
     void listen(std::uint16_t channel, ChannelEvents events);
     /// Closes the connection. A success proves that the broker has processed all that was sent.

@@ -48,7 +48,7 @@ public:
     /// Each member may be empty.
     struct Events {
         std::function<void(Incoming)> on_delivery = {};
-        std::function<void(const broker::CarriedMessage&)> on_return = {};
+        std::function<void(const broker::MessageContent&)> on_return = {};
         std::function<void(std::uint64_t first, std::uint64_t last, bool accepted)> on_confirm = {};
         std::function<void()> on_cancel = {};
         /// The broker has closed the channel, or the connection has ended.

@@ -336,10 +336,12 @@ Abort ClientState::get(
     return start_get(engine_, get_sources_, queue, wait, std::move(convert));
 }
 
-bool ClientState::settle(
-    const Received& delivery, Verdict verdict, std::optional<Milliseconds> delay) {
-    if (is_forked() || !delivery.source->channel->is_open()) return false;
+bool ClientState::settle(Received& delivery, Verdict verdict, std::optional<Milliseconds> delay) {
+    // A consumer that has timed out resumes when nothing refers to its source any more.
+    std::shared_ptr<Source> source = std::move(delivery.source);
+    if (is_forked() || !source->channel->is_open()) return false;
     Settlement settlement{delivery, verdict, delay};
+    settlement.delivery.source = std::move(source);
     const std::lock_guard lock(mutex_);
     if (ending_) return false;
     enqueue(std::move(settlement));

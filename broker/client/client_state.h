@@ -68,8 +68,9 @@ public:
     void flush(const Done& done);
     /// Waits for the callbacks so far, and returns the first error of a publish that none has got.
     Result<void> flush_callbacks();
-    /// For Verdict::retry, see start_retry(). Returns false if the engine has ended.
-    bool settle(const Received& delivery, Verdict verdict, std::optional<Milliseconds> delay);
+    /// For Verdict::retry, see start_retry(). It takes the delivery's source, and returns false
+    /// if the engine has ended.
+    bool settle(Received& delivery, Verdict verdict, std::optional<Milliseconds> delay);
 
     // Only the loop's thread may call these four, except for Requester::queue().
 

@@ -14,11 +14,7 @@ using lvt::api::Verdict;
 bool settle(
     lvt::api::ClientState* client, Received& received, Verdict verdict,
     std::optional<lvt::Milliseconds> delay = {}) {
-    if (!client || !received.source) return false;
-    const bool is_sent = client->settle(received, verdict, delay);
-    // A consumer that has timed out resumes when nothing refers to its source any more.
-    received.source.reset();
-    return is_sent;
+    return client && received.source && client->settle(received, verdict, delay);
 }
 
 Result<lvt::api::Outgoing> answer_to(const Received& request, Message answer) {

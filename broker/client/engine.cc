@@ -313,7 +313,7 @@ void Engine::on_delivery(std::uint16_t channel, Incoming delivery) {
     if (one && one->events.on_delivery) one->events.on_delivery(std::move(delivery));
 }
 
-void Engine::on_return(std::uint16_t channel, const broker::CarriedMessage& message) {
+void Engine::on_return(std::uint16_t channel, const broker::MessageContent& message) {
     Channel* const one = find(channel);
     if (one && one->events.on_return) one->events.on_return(message);
 }

@@ -116,7 +116,7 @@ private:
     void on_writable() override { advance_jobs(); }
     void on_reply(std::uint16_t channel, const amqp::Method& reply) override;
     void on_delivery(std::uint16_t channel, Incoming delivery) override;
-    void on_return(std::uint16_t channel, const broker::CarriedMessage& message) override;
+    void on_return(std::uint16_t channel, const broker::MessageContent& message) override;
     void on_confirm(
         std::uint16_t channel, std::uint64_t first, std::uint64_t last, bool accepted) override;
     void on_cancel(std::uint16_t channel) override;

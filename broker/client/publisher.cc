@@ -26,7 +26,7 @@ constexpr int kUnrelated = 3;
 
 /// Returns 0 for equal messages, 1 if the broker may have reordered or added headers, 2 if other
 /// properties differ, and otherwise kUnrelated.
-int difference_of(const Outgoing& sent, const broker::CarriedMessage& returned) {
+int difference_of(const Outgoing& sent, const broker::MessageContent& returned) {
     if (!sent.mandatory || sent.routing_key != returned.routing_key || sent.body != returned.body)
         return kUnrelated;
     if (sent.properties == returned.properties) return 0;
@@ -35,7 +35,7 @@ int difference_of(const Outgoing& sent, const broker::CarriedMessage& returned) 
 
 }  // namespace
 
-Error unroutable(const broker::CarriedMessage& message) {
+Error unroutable(const broker::MessageContent& message) {
     return {
         fmt::format(
             "no queue gets the routing key '{}' from exchange '{}'",
@@ -133,7 +133,7 @@ bool Publisher::try_send(const RoutePtr& route, Publication& publication) {
     return true;
 }
 
-void Publisher::on_return(Route& route, const broker::CarriedMessage& message) {
+void Publisher::on_return(Route& route, const broker::MessageContent& message) {
     int least = kUnrelated;
     for (auto at = route.sent.begin(); at != route.sent.end() && least > 0; ++at)
         least = std::min(least, difference_of(at->second.message, message));

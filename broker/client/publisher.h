@@ -45,7 +45,7 @@ private:
     /// The broker sends basic.return before the confirm of its message, but without a number. So
     /// it belongs to the next confirmed message that differs from it as little as any that is sent.
     struct Return {
-        broker::CarriedMessage message;
+        broker::MessageContent message;
         int difference = 0;
     };
     /// The messages to one exchange.
@@ -72,7 +72,7 @@ private:
     bool try_send(const RoutePtr& route, Publication& publication);
     Result<void> open(const RoutePtr& route);
     void close_idle_routes();
-    static void on_return(Route& route, const broker::CarriedMessage& message);
+    static void on_return(Route& route, const broker::MessageContent& message);
     /// Removes the return of this message, and returns false if there is none.
     static bool take_return(Route& route, const Outgoing& message);
     void on_confirm(const RoutePtr& route, std::uint64_t first, std::uint64_t last, bool accepted);
@@ -97,6 +97,6 @@ private:
 };
 
 /// Returns the error for a message that the broker has returned.
-[[nodiscard]] Error unroutable(const broker::CarriedMessage& message);
+[[nodiscard]] Error unroutable(const broker::MessageContent& message);
 
 }  // namespace lvt::api

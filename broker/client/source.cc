@@ -41,7 +41,7 @@ void Source::commit(const std::shared_ptr<Source>& source, Committed done) {
     Channel& channel = *source->channel;
     if (!channel.is_open())
         return done(Error{"the channel is lost", ErrorCode::disconnected}, false);
-    channel.events.on_return = [source](const broker::CarriedMessage& message) {
+    channel.events.on_return = [source](const broker::MessageContent& message) {
         if (!source->returned_) source->returned_ = unroutable(message);
     };
     channel.call(amqp::TxCommit{}, [source, done = std::move(done)](const auto& reply) {

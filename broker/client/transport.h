@@ -40,7 +40,7 @@ public:
     virtual void on_reply(std::uint16_t channel, const amqp::Method& reply) = 0;
     /// The message of basic.get-ok arrives here too, just before the reply.
     virtual void on_delivery(std::uint16_t channel, Incoming delivery) = 0;
-    virtual void on_return(std::uint16_t channel, const broker::CarriedMessage& message) = 0;
+    virtual void on_return(std::uint16_t channel, const broker::MessageContent& message) = 0;
     /// The range may include numbers that were confirmed before.
     virtual void on_confirm(
         std::uint16_t channel, std::uint64_t first, std::uint64_t last, bool accepted) = 0;

@@ -13,7 +13,7 @@ using leveret::ErrorCode;
 using leveret::Result;
 
 /// A message that has been checked and encoded.
-struct Outgoing : broker::CarriedMessage {
+struct Outgoing : broker::MessageContent {
     bool mandatory = true;
     bool has_bcc = false;
 

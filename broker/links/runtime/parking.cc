@@ -51,7 +51,7 @@ CarriedMessage wrap_parked(const CarriedMessage& message, const Bytes& queue, By
         properties.set_text(amqp::property::kMessageId, ShortView::asserted(*id));
     if (const auto type = original.content_type())
         properties.set_text(amqp::property::kContentType, ShortView::asserted(*type));
-    CarriedMessage wrapped{{}, queue, properties.build(), {}, false};
+    CarriedMessage wrapped{{{}, queue, properties.build(), {}}};
     wrapped.body_on_disk = message.body_on_disk;
     if (!wrapped.body_on_disk) wrapped.body = message.body;
     return wrapped;
