@@ -20,6 +20,9 @@ using cluster::PeerLink;
 /// What waits for a connection that is being made.
 constexpr std::size_t kWaitingMax = 64;
 constexpr Milliseconds kPeerLookInterval{500};
+/// A node answers a greeting every second. A route's link that has brought nothing for this long is
+/// replaced, in time for the node to renew its lease before it must leave service.
+constexpr Milliseconds kRouteSilenceMax{4000};
 constexpr std::size_t kComplaintsMax = 200;
 constexpr Milliseconds kComplaintInterval{60'000};
 
@@ -34,6 +37,16 @@ struct PeerTransport::Route {
     Milliseconds not_before{0};
     Milliseconds wait{0};
     std::string complaint;
+    /// This is the first send since the link had brought `frames` frames.
+    Milliseconds unanswered_since{0};
+    std::uint64_t frames = 0;
+
+    /// TCP's own timeout judges a link that is backed up.
+    bool is_silent(Milliseconds now) {
+        if (frames != connection->frames || connection->is_backed_up()) unanswered_since = now;
+        frames = connection->frames;
+        return now - unanswered_since >= kRouteSilenceMax;
+    }
 };
 
 PeerTransport::PeerTransport(
@@ -148,8 +161,10 @@ void PeerTransport::send(
     if (closed_) return;
     const Address address{host, port};
     Route& route = routes_[address];
-    if (route.connection && route.connection->link().ready())
-        return route.connection->send(type, payload);
+    if (route.connection && route.connection->link().ready()) {
+        if (!route.is_silent(clock_.now().monotonic)) return route.connection->send(type, payload);
+        return drop(route.connection->number, "the link is silent");
+    }
     if (route.waiting.size() >= kWaitingMax) route.waiting.pop_front();
     route.waiting.emplace_back(type, std::move(payload));
     if (route.is_dialled) return;
@@ -287,6 +302,7 @@ void PeerTransport::on_ready(const std::shared_ptr<Connection>& connection) {
     Route& route = routes_[connection->address];
     route.wait = Milliseconds{0};
     route.complaint.clear();
+    route.unanswered_since = clock_.now().monotonic;
     log_.log(LogLevel::debug, "cluster: connected to {}", connection->peer);
     for (auto& [type, payload] : std::exchange(route.waiting, {})) connection->send(type, payload);
 }
