@@ -98,7 +98,6 @@ leveret_library(leveret_core CORE_HEADERS
         remote/outbox.cc
         remote/publish_confirms.cc
         remote/publish_retries.cc
-        remote/queue_resets.cc
         remote/remote_answers.cc
         remote/remote_mover.cc
         remote/remote_publishes.cc
@@ -136,13 +135,11 @@ leveret_library(leveret_core CORE_HEADERS
         api/shard_place.cc
         api/stats_curve.cc
         api/stats_history.cc
-        context/change_pipeline.cc
         context/client_limits.cc
         context/deprecation.cc
         context/disk_credit.cc
         context/message_clock.cc
         context/own_queue_share.cc
-        context/pending_bindings.cc
         context/permission_check.cc
         context/pinned_memory.cc
         admin/spare_memory.cc
@@ -153,7 +150,6 @@ leveret_library(leveret_core CORE_HEADERS
         core_listing.cc
         core_observation.cc
         definitions/cluster_changes.cc
-        definitions/cluster_restart.cc
         definitions/cluster_state.cc
         definitions/default_queue_type.cc
         definitions/definition_check.cc
@@ -161,10 +157,11 @@ leveret_library(leveret_core CORE_HEADERS
         definitions/definitions.cc
         definitions/import_check.cc
         definitions/long_names.cc
-        definitions/lost_queues.cc
-        definitions/deletion_fence.cc
-        definitions/pending_limits.cc
+        definitions/old_entries.cc
         definitions/proposals.cc
+        definitions/queue_closing.cc
+        definitions/service.cc
+        definitions/service_list.cc
         failover/consumer_takeover.cc
         failover/shard_leaders.cc
         message/death_headers.cc

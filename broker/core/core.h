@@ -133,13 +133,19 @@ public:
     virtual ClusterState cluster_state() const = 0;
     /// This node leads the group: it founds the cluster's state where nobody has.
     virtual void on_leading(Time now) = 0;
-    /// Takes the members that count for a majority.
-    virtual void note_voters(std::vector<cluster::NodeId> voters) = 0;
     /// Keeps the recovered replicas from running their queues until on_joined(), and lets them stand
     /// for election late. They may refer to definitions that a restored cluster has lost.
     virtual void hold_shards() = 0;
-    /// Its state is as new as the cluster's, for the first time: what its last process left behind is cleared away.
+    /// The node has the cluster's definitions for the first time, and asks to enter service.
     virtual void on_joined(Time now) = 0;
+    /// The node may serve clients until this monotonic time. Before the first call it has no limit.
+    virtual void on_lease(Milliseconds until, Time now) = 0;
+    /// Every node has applied the definitions up to this index, or has no lease.
+    virtual void on_settled(std::uint64_t index, Time now) = 0;
+    /// Proposes to expel this process and the earlier ones of its node, if they have left anything.
+    virtual void expel(ClusterNode lost, Time now) = 0;
+    /// Returns true if the definitions list this process as in service, and it has a lease.
+    virtual bool is_serving(Time now) const = 0;
 
     /// Of a shard's group at another node.
     virtual void on_group_message(cluster::Message message, Time now) = 0;

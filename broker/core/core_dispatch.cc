@@ -19,6 +19,10 @@ namespace {
 /// The property flags of a content header without properties.
 constexpr ByteView kNoProperties("\0\0", 2);
 constexpr std::size_t kFewQueues = 16;
+/// A held ack holds up no publish, and later acks join it.
+template <class Command>
+constexpr bool kPassesHeldAcks =
+    std::is_same_v<Command, Publish> || std::is_same_v<Command, Settle>;
 
 /// An earlier publish has failed the will's channel, or a limit has refused it.
 [[gnu::noinline]] ChannelState* reopen_for_will(
@@ -81,6 +85,10 @@ void CoreState::dispatch(LaneIndex lane, Command& command) {
         }
         if (sessions_.deferred(*channel, command)) [[unlikely]]
             return access_.on_deferred(*channel);
+        if constexpr (!kPassesHeldAcks<Command>) {
+            if (!channel->held_acks.empty()) [[unlikely]]
+                return sessions_.park(*channel, std::move(command), ParkReason::acks);
+        }
         const auto run = [&] { dispatch_to_channel(*channel, command); };
         if (channel->session->access) [[unlikely]] {
             if constexpr (std::is_same_v<Command, Consume>) revocations_.watch(*channel->session);
@@ -93,7 +101,6 @@ void CoreState::dispatch(LaneIndex lane, Command& command) {
 template <class Command>
 void CoreState::dispatch_to_session(LaneIndex lane, Command& command) {
     if constexpr (std::is_same_v<Command, CloseSession>) {
-        if (access_.wait_with_close(lane, command)) return;
         logins_.forget(lane, command.session);
     } else if (access_.defer_before_vhost(lane, command)) {
         return;
@@ -106,8 +113,32 @@ void CoreState::dispatch_to_session(LaneIndex lane, Command& command) {
     run();
 }
 
+/// Returns true if the cluster is changing the queue or the exchange that the method is about.
+template <class M>
+bool CoreState::awaits_definitions(const ChannelState& channel, const M& method) const {
+    const VirtualHost& vhost = *channel.session->vhost;
+    if constexpr (M::kClassId == amqp::ExchangeDeclare::kClassId) {
+        if constexpr (requires { method.destination; })
+            return changes_.is_unsettled(vhost, false, method.destination);
+        else if constexpr (requires { method.exchange; })
+            return changes_.is_unsettled(vhost, false, method.exchange);
+    } else if constexpr (requires { method.queue; }) {
+        // In a declaration, the empty name asks for a new queue.
+        const bool means_last = method.queue.empty() && !std::is_same_v<M, amqp::QueueDeclare>;
+        const ByteView name = means_last ? channel.last_queue : method.queue;
+        const QueueEntry* const queue = vhost.find_queue(name);
+        return (queue && closing_.holds(*queue)) || (M::kClassId == amqp::QueueDeclare::kClassId &&
+                                                     changes_.is_unsettled(vhost, true, name));
+    }
+    return false;
+}
+
 template <class Command>
 void CoreState::dispatch_to_channel(ChannelState& channel, Command& command) {
+    if constexpr (std::is_same_v<Command, Consume>) {
+        if (core_.clustered() && awaits_definitions(channel, *command.method))
+            return sessions_.wait_for_definitions(channel, std::move(command));
+    }
     if constexpr (requires { basic_.perform(channel, command); })
         basic_.perform(channel, command);
     else if constexpr (std::is_same_v<Command, Settle>)
@@ -139,6 +170,8 @@ void CoreState::dispatch_to_channel(ChannelState& channel, Command& command) {
 [[gnu::noinline]] void CoreState::publish_once(ChannelState& channel, PublishOnce& command) {
     Queue* const queue = core_.topology.find_queue(command.send->queue);
     if (!queue) return nack_publish(core_, channel, command.publish_seqno);
+    if (core_.is_closed(queue->entry))
+        return sessions_.wait_for_definitions(channel, std::move(command));
     publishing_.publish_once(channel, *queue, command);
     if (command.send->id) queue_limits_.arm_deduplication(*queue);
 }
@@ -159,6 +192,8 @@ void CoreState::dispatch_to_channel(ChannelState& channel, Command& command) {
 
 [[gnu::flatten]] void CoreState::apply(LaneIndex lane, CommandBatch& batch, Time now) {
     note_input(now);
+    if (!core_.serves() && service_.hold(lane, batch)) [[unlikely]]
+        return;
     const LaneCommand* const last =
         batch.size() < FlowControl::kFloodCommands ? nullptr : &batch.back();
     for (LaneCommand& command : batch) {
@@ -178,7 +213,9 @@ void CoreState::dispatch_to_channel(ChannelState& channel, Command& command) {
 template <class Command>
 [[gnu::noinline]] bool CoreState::yield_if_long(ChannelState& channel, Command& command) {
     const Route* const known = channel.route_cache.find(*command.message, core_.topology.epoch());
-    return (!known || known->size() > kFewQueues) && sessions_.yield(channel, command);
+    if (known && known->size() <= kFewQueues) return false;
+    sessions_.yield(channel, std::move(command));
+    return true;
 }
 
 void CoreState::perform(ChannelState& channel, Publish& command) {
@@ -201,10 +238,12 @@ void CoreState::perform(ChannelState& channel, Perform& command) {
         sessions_.order().judge(sender_of(channel)) == CommandOrder::Verdict::requeue)
         return;
     if (!std::holds_alternative<amqp::BasicGet>(*command.method)) {
-        if (core_.client_work.is_over() && sessions_.yield(channel, command)) return;
+        if (core_.client_work.is_over()) return sessions_.yield(channel, std::move(command));
         core_.client_work.add_method();
     }
     const auto visit = [&]<class M>(const M& method) {
+        if (core_.clustered() && awaits_definitions(channel, method))
+            return sessions_.wait_for_definitions(channel, std::move(command));
         Done done;
         if constexpr (std::is_same_v<M, amqp::BasicReturn>) {
             // The lane has rejected a publish, and passes the error as a basic.return. The errors
@@ -297,6 +336,8 @@ Result<void> CoreState::take(RemoteNode& peer, PeerItem& item) {
             return replication_.handle(peer, one);
         } else if constexpr (requires { forwarded_publishes_.handle(peer, one); }) {
             forwarded_publishes_.handle(peer, one);
+        } else if constexpr (requires { closing_.handle(peer, one); }) {
+            closing_.handle(peer, one);
         } else if constexpr (std::is_same_v<Item, PeerRelay>) {
             core_.output.relayed.push_back({peer.id, Relayed::Kind::message, std::move(one.bytes)});
         } else {

@@ -25,7 +25,7 @@ void CoreState::catch_up(Time now) {
 PendingWork CoreState::pending_work() const {
     PendingWork out;
     out.node = core_.node.id;
-    out.next_timer = queue_limits_.next_timer();
+    if (core_.serves()) out.next_timer = queue_limits_.next_timer();
     if (has_work_left()) out.tasks.emplace_back("has work left for its next turn");
     if (!core_.commits.durable(catch_up_ticket_) || core_.commits.unsynced_bytes() > 0)
         out.tasks.emplace_back("waits for a commit");
@@ -33,12 +33,14 @@ PendingWork CoreState::pending_work() const {
         const Bytes& name = queue.entry.name;
         if (queue.reading || queue.loading)
             out.tasks.push_back(fmt::format("reads messages of queue '{}'", name));
-        if (queue.entry.going) out.tasks.push_back(fmt::format("deletes queue '{}'", name));
+        if (queue.entry.going || queue.entry.is_judged)
+            out.tasks.push_back(fmt::format("deletes queue '{}'", name));
         if (dispatcher_.is_held_back(queue))
             out.tasks.push_back(fmt::format("takes over queue '{}'", name));
     });
     if (!core_.clustered()) return out;
-    if (changes_.next_deadline()) out.tasks.emplace_back("waits for a change of definitions");
+    if (changes_.is_awaited()) out.tasks.emplace_back("waits for a change of definitions");
+    if (acks_.holds_any()) out.tasks.emplace_back("holds acks until publishes are stored");
     out.awaits_leader = retries_.next_deadline() || consumer_failover_.next_deadline() ||
                         !core_.awaiting_leader.empty();
     for (const auto& [id, peer] : peers_.all()) {

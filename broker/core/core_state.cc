@@ -15,12 +15,23 @@ std::unique_ptr<Core> Core::create(
 CoreState::CoreState(CoreOptions options, std::size_t lanes, Random& random, LogSink& log)
     : core_(std::move(options), random, log), sessions_(core_, lanes, *this) {}
 
+/// Returns true if an operator's request needs a lease, like the command of a client.
+static bool changes_queue(const AdminRequest& request) {
+    return std::holds_alternative<PurgeQueue>(request) ||
+           std::holds_alternative<RemoveQueue>(request) ||
+           std::holds_alternative<MoveMessages>(request) ||
+           std::holds_alternative<PauseQueue>(request) ||
+           std::holds_alternative<ForgetStreamOffset>(request);
+}
+
 void CoreState::administer(AdminId id, AdminRequest& request, Time now) {
     core_.now = now;
     if (const auto* const tracing = std::get_if<SetTracing>(&request)) {
         (void)tracer_.set(tracing->vhost, tracing->on);
         return administration_.answer(id, {});
     }
+    if (!core_.serves() && changes_queue(request))
+        return administration_.answer(id, {AdminOutcome::unavailable, kOutOfService, 0});
     std::visit(
         [&](auto& one) {
             if constexpr (requires { administration_.administer(id, one); })
@@ -60,6 +71,21 @@ void CoreState::note_input(Time now) {
     core_.now = now;
     if (!core_.turn_began) core_.turn_began = core_.clock.at(now);
     sampler_.note_activity(now.monotonic);
+    if (!core_.serves()) [[unlikely]]
+        service_.check();
+}
+
+void CoreState::on_definitions() {
+    // No part of a transaction may follow the marker of a closed queue.
+    if (!core_.closed_queues.empty()) transactions_.finish_at_once();
+    service_.on_definitions();
+    replication_.on_definitions();
+    peers_.resume_held_batches();
+}
+
+void CoreState::on_left_service() {
+    for (const auto& [shard, place] : core_.topology.shards()) give_up(shard);
+    closing_.give_up();
 }
 
 void CoreState::on_peer_up(cluster::NodeId id, ByteView name, Time now) {
@@ -81,7 +107,14 @@ void CoreState::on_peer_down(cluster::NodeId id, bool gone, Time now) {
     shards_.on_node_gone(id);
 }
 
+void CoreState::give_up(cluster::NodeId shard) {
+    acks_.on_failure(shard);
+    ack_barriers_.give_up(shard);
+    retries_.give_up(shard);
+}
+
 void CoreState::on_stream_ended(RemoteNode& peer) {
+    acks_.on_failure(peer.id);
     leaders_.lose(peer);
     forwarded_sessions_.end_guests(peer);
     answers_.lose_stubs(peer);
@@ -146,31 +179,35 @@ static void renew_link_sources(const Sessions& sessions, QueueLimits& limits) {
     });
 }
 
+void CoreState::delete_unused_queues() {
+    for (const storage::QueueUid uid : queue_limits_.run_timers()) {
+        Queue* const queue = core_.topology.find_queue(uid);
+        if (!queue) continue;
+        // Without its shard's lease, the requests of the queue's clients wait, so it may be in use.
+        const ShardPlace* const shard = queue->entry.shard;
+        if (queue->awaits_auto_delete || !shard || shard->has_recent_lease(core_.now.monotonic))
+            (void)closing_.delete_unused(*queue);
+        else
+            queue_limits_.touch(*queue);
+    }
+}
+
 void CoreState::on_timer(Time now) {
     core_.now = now;
     if (core_.observer) renew_link_sources(sessions_, queue_limits_);
     consumers_.run_slow_starts();
-    for (const storage::QueueUid uid : queue_limits_.run_timers()) {
-        Queue* const queue = core_.topology.find_queue(uid);
-        if (!queue) continue;
-        // Without a lease, the requests of the queue's clients wait, so the queue may be in use.
-        const ShardPlace* const shard = queue->entry.shard;
-        if (changes_.can_judge(queue->entry) &&
-            (queue->awaits_auto_delete || !shard || shard->has_recent_lease(now.monotonic)))
-            changes_.delete_queue(queue->entry);
-        else
-            queue_limits_.touch(*queue);
-    }
+    service_.check();
+    if (core_.serves()) delete_unused_queues();
     requeue_.close_overdue_channels(sessions_);
     flow_control_.nack_overdue();
     logins_.close_expired();
     revocations_.on_timer();
-    changes_.fail_overdue_proposals();
     if (sampler_.next() && *sampler_.next() <= now.monotonic) take_samples();
     if (!core_.clustered()) return;
     confirms_.on_timer();
     if (silent_nodes_.on_timer()) (void)changes_.propose(ChangeDefinitions{}, Proposal::Nothing{});
     replication_.on_timer();
+    for (const cluster::NodeId shard : retries_.overdue_shards()) give_up(shard);
     changes_.extend_log(shards_.missing_definitions());
     if (shards_.any()) settle_up_to(shards_.agreed());
 }
@@ -180,11 +217,7 @@ TurnOutput& CoreState::end_turn(Time now) {
     core_.now = now;
     if (const auto correction = core_.clock.take_correction(now)) [[unlikely]]
         definitions_.store_clock(*correction);
-    if (core_.clustered()) {
-        changes_.answer_applied();
-        answers_.answer_gone();
-        mover_.follow_topology();
-    }
+    if (core_.clustered()) mover_.follow_topology();
     core_.client_work.begin_turn();
     if (administration_.is_importing()) administration_.resume();
     administration_.resume_delayed();
@@ -196,11 +229,10 @@ TurnOutput& CoreState::end_turn(Time now) {
     if (!core_.stopping) trim_caches(core_);
     do {
         if (sessions_.order().has_released()) sessions_.resume_ordered();
-        if (sessions_.has_parked_closes() && sessions_.begin_close_check()) {
-            access_.resume_closes();
-            leader_wait_.resume_closes();
-        }
-        dispatcher_.run_all();
+        if (changes_.resume_waiting()) flow_control_.release_if_any();
+        if (acks_.holds_any()) acks_.release();
+        if (sessions_.has_parked_closes()) sessions_.resume_closes(changes_.last_answered());
+        if (core_.serves()) dispatcher_.run_all();
         if (std::exchange(core_.has_blocked_worker, false)) flow_control_.release_if_any();
         dead_letters_.wake_waiting();
         if (!transactions_.is_under_way() &&
@@ -208,7 +240,8 @@ TurnOutput& CoreState::end_turn(Time now) {
             build_commit();
         consumers_.resume_queues();
     } while (core_.waiters.run_due(core_.commits, *this) || sessions_.order().has_released() ||
-             (!core_.to_run.empty() && dispatcher_.turn_has_room()));
+             (has_queues_to_run() && dispatcher_.turn_has_room()));
+    if (closing_.is_active()) closing_.advance();
     if (dispatcher_.take_caught_up()) flow_control_.release_if_any();
     dispatcher_.begin_turn();
     flow_control_.end_turn();
@@ -253,7 +286,7 @@ std::optional<Milliseconds> CoreState::next_deadline() const {
     };
     consider(core_.commits.deadline());
     consider(consumers_.next_slow_start());
-    consider(queue_limits_.next_timer());
+    if (core_.serves()) consider(queue_limits_.next_timer());
     consider(paging_.next_page_out());
     consider(read_gate_.next_deadline());
     consider(flow_control_.next_deadline());
@@ -261,12 +294,10 @@ std::optional<Milliseconds> CoreState::next_deadline() const {
     consider(logins_.next_deadline());
     consider(revocations_.next_deadline());
     consider(operations_.next_deadline());
-    if (sessions_.has_parked_closes()) {
-        consider(sessions_.skipped_close_check());
-        consider(leader_wait_.next_close_deadline());
-    }
+    consider(sessions_.next_close_check());
     if (core_.clustered()) {
-        consider(changes_.next_deadline());
+        consider(service_.next_deadline());
+        consider(closing_.next_deadline());
         consider(confirms_.next_deadline());
         consider(silent_nodes_.next_deadline());
         consider(replication_.next_deadline());
@@ -289,8 +320,8 @@ void CoreState::begin_stop(Time now) {
                         "broker forced connection closure with reason 'shutdown'"}});
         }
     }
-    access_.on_stop();
     forwarded_sessions_.end_guests();
+    service_.check();
 }
 
 }  // namespace lvt::broker

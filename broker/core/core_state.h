@@ -20,6 +20,8 @@
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/core.h"
+#include "broker/core/definitions/queue_closing.h"
+#include "broker/core/definitions/service.h"
 #include "broker/core/delivery/read_gate.h"
 #include "broker/core/delivery/settlement.h"
 #include "broker/core/failover/consumer_takeover.h"
@@ -63,6 +65,7 @@ class CoreState final : public Core,
                         private QueueListener,
                         private SessionListener,
                         private PeerListener,
+                        private ServiceListener,
                         private WaiterListener {
 public:
     CoreState(CoreOptions options, std::size_t lanes, Random& random, LogSink& log);
@@ -147,7 +150,7 @@ public:
                                             : settlement_.read_bytes_max();
     }
     bool has_work_left() const override {
-        return !core_.to_run.empty() || !core_.events.empty() || may_go_on() ||
+        return has_queues_to_run() || !core_.events.empty() || may_go_on() ||
                administration_.is_importing() || operations_.has_work() ||
                sessions_.order().has_released() || !core_.changed_users.empty();
     }
@@ -163,16 +166,14 @@ public:
     void on_committed(const std::vector<ClusterEntry>& entries, Time now) override {
         core_.now = now;
         changes_.on_committed(entries);
-        replication_.on_definitions();
-        peers_.resume_held_batches();
+        on_definitions();
         if (shards_.any()) settle_up_to(shards_.agreed());
     }
     void on_group_message(cluster::Message message, Time now) override;
     Result<void> on_installed(std::uint64_t index, ByteView state, Time now) override {
         core_.now = now;
         LVT_TRY(changes_.on_installed(index, state));
-        replication_.on_definitions();
-        peers_.resume_held_batches();
+        on_definitions();
         return {};
     }
     ClusterState cluster_state() const override;
@@ -180,14 +181,27 @@ public:
         core_.now = now;
         changes_.on_leading();
     }
-    void note_voters(std::vector<cluster::NodeId> voters) override {
-        peers_.note_voters(std::move(voters));
-    }
     void hold_shards() override { shards_.await_join(); }
     void on_joined(Time now) override {
         core_.now = now;
         changes_.on_joined();
+        service_.on_joined();
         shards_.on_joined();
+    }
+    void on_lease(Milliseconds until, Time now) override {
+        core_.now = now;
+        service_.on_lease(until);
+    }
+    void on_settled(std::uint64_t index, Time now) override {
+        core_.now = now;
+        changes_.on_settled(index);
+    }
+    void expel(ClusterNode lost, Time now) override {
+        core_.now = now;
+        service_.expel(lost);
+    }
+    bool is_serving(Time now) const override {
+        return service_.is_listed() && now.monotonic < core_.serves_until;
     }
     void on_peer_up(cluster::NodeId id, ByteView name, Time now) override;
     void on_peer_down(cluster::NodeId id, bool gone, Time now) override;
@@ -228,9 +242,14 @@ private:
     bool may_go_on() const {
         return sessions_.has_yielded() && (core_.stopping || !paging_.holds_up());
     }
+    bool has_queues_to_run() const { return !core_.to_run.empty() && core_.serves(); }
     void build_commit();
+    void on_definitions();
+    void delete_unused_queues();
     void arrived_from_disk(Queue* queue);
     void take_samples();
+    /// Fails all that this node has sent to the shard and that has no answer, in one piece.
+    void give_up(cluster::NodeId shard);
     void write_clean_stop();
     /// Something has come from a lane or another node.
     void note_input(Time now);
@@ -243,6 +262,8 @@ private:
     void dispatch_to_session(LaneIndex lane, Command& command);
     template <class Command>
     void dispatch_to_channel(ChannelState& channel, Command& command);
+    template <class M>
+    bool awaits_definitions(const ChannelState& channel, const M& method) const;
     void perform(ChannelState& channel, Publish& command);
     void perform(ChannelState& channel, PublishWill& command);
     void perform(ChannelState& channel, Perform& command);
@@ -263,13 +284,12 @@ private:
         flow_control_.set(session, ThrottleReason::turn, waits);
     }
     void on_client_gone(SessionState& session) override { remote_.stop_consumers(session); }
-    bool wait_for_pipeline(ChannelState& channel) override {
-        return changes_.wait_for_pipeline(channel);
-    }
     // PeerListener
     Result<void> take(RemoteNode& peer, PeerItem& item) override;
     void on_batch_handled(RemoteNode& peer) override { forwarded_publishes_.answer(peer); }
     void on_stream_ended(RemoteNode& peer) override;
+    // ServiceListener
+    void on_left_service() override;
     // WaiterListener
     void on_due(Waiter& waiter) override;
     // QueueListener
@@ -344,10 +364,13 @@ private:
         dispatcher_,
         consumer_failover_,
         proposals_};
-    ClusterChanges changes_{core_, sessions_, peers_, proposals_, definitions_};
+    ClusterChanges changes_{core_, sessions_, proposals_, definitions_};
+    Service service_{core_, sessions_, peers_, flow_control_, changes_, *this};
+    QueueClosing closing_{
+        core_, peers_, queue_limits_, retries_, consumer_failover_, definitions_, changes_};
 
     Tracer tracer_{core_, peers_, flow_control_, enqueuer_, dead_letters_};
-    Acks acks_{core_, sessions_, settlement_, streams_, remote_};
+    Acks acks_{core_, sessions_, peers_, settlement_, streams_, remote_};
     TransactionBuffer transaction_buffer_{core_, sessions_};
     Publishing publishing_{
         core_,
@@ -369,7 +392,15 @@ private:
         core_, sessions_, peers_, leader_wait_, ack_barriers_, acks_, enqueuer_, publishing_};
     ExchangeMethods exchange_methods_{core_, changes_, sessions_};
     QueueMethods queue_methods_{
-        core_, sessions_, queue_limits_, dispatcher_, replies_, remote_, definitions_, changes_};
+        core_,
+        sessions_,
+        queue_limits_,
+        dispatcher_,
+        replies_,
+        remote_,
+        definitions_,
+        changes_,
+        closing_};
     BasicMethods basic_{
         core_,
         sessions_,
@@ -381,6 +412,7 @@ private:
         replies_,
         remote_,
         changes_,
+        closing_,
         tracer_,
         transactions_,
         queue_methods_,
@@ -397,7 +429,6 @@ private:
         consumers_,
         requeue_,
         replies_,
-        leader_wait_,
         remote_,
         changes_,
         transactions_,
@@ -433,7 +464,8 @@ private:
         consumer_failover_,
         leaders_};
 
-    Administration administration_{core_, sessions_, dispatcher_, shards_, definitions_, changes_};
+    Administration administration_{
+        core_, sessions_, dispatcher_, shards_, definitions_, changes_, closing_};
     QueueOperations operations_{
         core_,
         paging_,

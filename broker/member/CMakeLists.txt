@@ -3,6 +3,7 @@ leveret_library(leveret_member COLD CORE_HEADERS
     SOURCES
         catch_up_barrier.cc
         cluster_clock.cc
+        cluster_leases.cc
         cluster_listing.cc
         cluster_member.cc
         cluster_node.cc
@@ -11,6 +12,7 @@ leveret_library(leveret_member COLD CORE_HEADERS
         cluster_streams.cc
         discovery_thread.cc
         failure_response.cc
+        lease_renewal.cc
         member_replacement.cc
         peer_facts.cc
         repair_process.cc

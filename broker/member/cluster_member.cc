@@ -2,8 +2,7 @@
 
 #include "broker/config/host/data_dir.h"
 #include "broker/core/context/message_clock.h"
-#include "broker/core/definitions/cluster_restart.h"
-#include "broker/core/definitions/lost_queues.h"
+#include "broker/core/definitions/service_list.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/views/quorum_critical.h"
 #include "broker/node/set_aside.h"
@@ -13,6 +12,8 @@
 
 #include <algorithm>
 #include <chrono>
+#include <limits>
+#include <ranges>
 #include <set>
 #include <utility>
 
@@ -100,6 +101,7 @@ Result<void> ClusterMember::recover() {
     guard_ = std::make_unique<ReplicaGuard>(self_.id, self_.starts, recovered.value());
     core_.hold_message_clock();
     core_.hold_shards();
+    lease_ = std::make_unique<LeaseRenewal>(core_, thread_, *server_, node_.clock);
     storage::StoreEvents events = thread_.store_events();
     events.on_fatal = [this](Error error) {
         if (error.kind == ErrorKind::corrupt && can_set_aside(node_.config.data_dir))
@@ -124,7 +126,10 @@ Result<void> ClusterMember::recover() {
          [this](std::vector<ProposalRequest>& batch) { server_->propose(std::move(batch)); },
          [this](std::uint64_t ticket) { server_->stored(ticket); },
          [this] { server_->checkpoint(); },
-         [this](std::vector<GroupMessage>& batch) { server_->send_to_groups(std::move(batch)); }});
+         [this](std::vector<GroupMessage>& batch) { server_->send_to_groups(std::move(batch)); },
+         [this](cluster::NodeId peer) {
+             server_->end_stream(peer, streams_[peer], "it is expelled");
+         }});
     return {};
 }
 
@@ -157,12 +162,6 @@ void ClusterMember::on_tick() {
 
 bool ClusterMember::may_open() {
     if (!has_joined_ || !core_.topology().applied().seeded) return false;
-    // This node's own BeginRun raises the level, if no other entry has.
-    if (!core_.topology().supports(kFeatureLevel)) return false;
-    // Without a majority, BeginRun stays pending, and would delete exchanges under the clients.
-    std::vector<ClusterNode> running = met_at_start_;
-    running.push_back(self_);
-    if (!ended_exchanges(core_.topology(), running).empty()) return false;
     if (!clock_is_set_) check_message_clock();
     return !check_data();
 }
@@ -174,6 +173,7 @@ void ClusterMember::call_core(std::function<void(Core&, Time)> action) {
 void ClusterMember::run_turn(const std::function<void(Core&, Time)>& action) {
     thread_.run_turn([this, &action](Core& core, Time now) {
         action(core, now);
+        has_joined_ = has_joined_ || core.is_serving(now);
         if (!clock_is_set_) check_message_clock();
         if (!node_.has_opened) hooks_.on_progress();
     });
@@ -186,14 +186,16 @@ void ClusterMember::add_group_hooks(ClusterHooks& hooks) {
         thread_.call([shared](Core& core, Time now) { core.store_group(std::move(*shared), now); });
     };
     hooks.on_committed = [this](std::vector<ClusterEntry> entries) {
-        call_core([entries = std::move(entries)](Core& core, Time now) {
+        call_core([this, entries = std::move(entries)](Core& core, Time now) {
             core.on_committed(entries, now);
+            lease_->ask();
         });
     };
     hooks.on_installed = [this](std::uint64_t index, Bytes state) {
         call_core([this, index, state = std::move(state)](Core& core, Time now) {
             const Result<void> installed = core.on_installed(index, state, now);
             if (installed.has_error()) node_.fail(installed.error());
+            lease_->ask();
         });
     };
     hooks.on_want_state = [this](std::uint64_t index) {
@@ -208,14 +210,17 @@ void ClusterMember::add_group_hooks(ClusterHooks& hooks) {
             founding_.on_leading(members);
         });
     };
-    hooks.on_caught_up = [this](std::vector<ClusterNode> alive, bool is_final) {
-        call_core([this, alive = std::move(alive), is_final](Core& core, Time now) {
-            if (!std::exchange(is_caught_up_, true)) core.on_joined(now);
-            if (!has_begun_run_) begin_run(alive, is_final);
-        });
+    hooks.on_caught_up = [this] { call_core([](Core& core, Time now) { core.on_joined(now); }); };
+    hooks.on_lease = [this](cluster::LeaseGrant grant) {
+        thread_.loop().post([this, grant] { lease_->on_grant(grant); });
+    };
+    hooks.on_settled = [this](cluster::Settled settled) {
+        call_core([settled](Core& core, Time now) { core.on_settled(settled.index, now); });
     };
     hooks.on_members_lost = [this](std::vector<ClusterNode> lost) {
-        thread_.loop().post([this, lost = std::move(lost)] { failures_->delete_queues_of(lost); });
+        call_core([lost = std::move(lost)](Core& core, Time now) {
+            for (const ClusterNode process : lost) core.expel(process, now);
+        });
     };
 }
 
@@ -248,25 +253,6 @@ void ClusterMember::add_stream_hooks(ClusterHooks& hooks) {
     };
 }
 
-/// Clients wait until the cluster has removed what this node's previous process left behind.
-void ClusterMember::begin_run(const std::vector<ClusterNode>& alive, bool is_final) {
-    met_at_start_.insert(met_at_start_.end(), alive.begin(), alive.end());
-    // A member that has not been heard yet may have served the exchanges all along.
-    if (!is_final && !ended_exchanges(core_.topology(), met_at_start_).empty()) {
-        // This entry lets another node begin the run for this process, in case it then stalls.
-        thread_.administer(ChangeDefinitions{}, [](const AdminReply&) {});
-        return;
-    }
-    has_begun_run_ = true;
-    ChangeDefinitions begin;
-    begin.commands.push_back(BeginRun{met_at_start_});
-    // The reply follows all earlier proposals. Without a majority it comes at once.
-    thread_.administer(std::move(begin), [this](const AdminReply&) {
-        has_joined_ = true;
-        hooks_.on_progress();
-    });
-}
-
 /// Deletes the queues of removed nodes. No other node has their messages, and this frees the names.
 void ClusterMember::forget_removed_nodes(const std::vector<cluster::NodeId>& members) {
     std::set<cluster::NodeId> gone;
@@ -275,11 +261,12 @@ void ClusterMember::forget_removed_nodes(const std::vector<cluster::NodeId>& mem
             !std::ranges::binary_search(members, queue.home))
             gone.insert(queue.home);
     });
-    for (const auto& [node, token] : process_tokens(core_.topology())) {
-        if (std::ranges::binary_search(members, node)) continue;
-        thread_.administer(
-            ChangeDefinitions{{DeleteGlobalParameter{process_token_name(node)}}, {}},
-            [](const AdminReply&) {});
+    std::set<cluster::NodeId> listed;
+    listed.insert_range(nodes_in_service(core_.topology()) | std::views::keys);
+    listed.insert_range(process_tokens(core_.topology()) | std::views::keys);
+    for (const cluster::NodeId node : listed) {
+        if (!std::ranges::binary_search(members, node))
+            core_.expel({node, std::numeric_limits<std::uint64_t>::max()}, node_.clock.now());
     }
     for (const cluster::NodeId node : gone) {
         node_.log.log(
@@ -352,14 +339,14 @@ bool keeps_replicated_queue(const Topology& topology) {
 
 /// Returns why the cluster keeps this node from serving its clients, or an empty string.
 std::string cluster_obstacle(
-    const ClusterStatus& cluster, const Topology& topology, bool has_begun_run) {
+    const ClusterStatus& cluster, const Topology& topology, bool is_serving) {
     if (cluster.removed) return "this node was removed from its cluster";
     if (cluster.cluster_id.empty()) return "this node has not joined a cluster yet";
     if (cluster.leader.empty())
         return "this node does not reach a majority of its cluster, or the cluster's leader";
     if (reaches_no_queue_leader(topology))
         return "this node does not reach the leader of any replicated queue";
-    if (!has_begun_run) return "this node is starting, and waits for the other members";
+    if (!is_serving) return "this node is not in service, and waits for the other members";
     return {};
 }
 
@@ -438,8 +425,7 @@ bool ClusterMember::check_data() {
             guard_->note_damage(damage, now);
         if (!was_damaged && !guard_->damage().empty()) broadcast_facts(true);
     }
-    if (node_.storage_watch->is_stalled() || node_.watch->alarm().disk || !guard_->damage().empty())
-        hand_over_shards(peers);
+    if (const char* const reason = reason_not_to_lead()) hand_over_shards(peers, reason);
     const ReplicaGuard::Shards& shards = core_.topology().shards();
     if (has_joined_ && guard_->sees_damage(peers))
         guard_->note_used(find_used_shards(core_.topology()));
@@ -449,11 +435,14 @@ bool ClusterMember::check_data() {
     return can_leave || rejoins_;
 }
 
-void ClusterMember::hand_over_shards(const std::vector<PeerFacts>& peers) {
-    const char* const reason = node_.storage_watch->is_stalled()
-                                   ? "its disk does not complete writes"
-                               : node_.watch->alarm().disk ? "its disk is full"
-                                                           : "its data is damaged";
+const char* ClusterMember::reason_not_to_lead() const {
+    if (node_.storage_watch->is_stalled()) return "its disk does not complete writes";
+    if (node_.watch->alarm().disk) return "its disk is full";
+    if (!guard_->damage().empty()) return "its data is damaged";
+    return has_joined_ && !core_.is_serving(node_.clock.now()) ? "it has no lease" : nullptr;
+}
+
+void ClusterMember::hand_over_shards(const std::vector<PeerFacts>& peers, const char* reason) {
     const Milliseconds now = node_.clock.now().monotonic;
     if (now < next_handover_) return;
     if (node_.storage_watch->is_stalled() && server_->status().leads_all_members) {
@@ -565,7 +554,8 @@ void ClusterMember::describe(NodeFacts& facts) const {
     replacement_->add_problems(facts.storage_problems);
     const ClusterStatus status = server_->status();
     add_predecessors(status, core_.topology().node(), facts.storage_problems);
-    facts.cannot_serve = cluster_obstacle(status, core_.topology(), has_begun_run_);
+    facts.cannot_serve =
+        cluster_obstacle(status, core_.topology(), core_.is_serving(node_.clock.now()));
 }
 
 }  // namespace lvt::broker

@@ -7,6 +7,7 @@
 #include "broker/member/cluster_clock.h"
 #include "broker/member/cluster_server.h"
 #include "broker/member/failure_response.h"
+#include "broker/member/lease_renewal.h"
 #include "broker/member/member_replacement.h"
 #include "broker/member/replica_guard.h"
 #include "broker/member/shard_founding.h"
@@ -101,7 +102,6 @@ private:
     void call_core(std::function<void(Core&, Time)> action);
     /// Does the same at once. Only the core's thread may call it, between two turns.
     void run_turn(const std::function<void(Core&, Time)>& action);
-    void begin_run(const std::vector<ClusterNode>& alive, bool is_final);
     void forget_removed_nodes(const std::vector<cluster::NodeId>& members);
     void on_question(cluster::Question question, std::function<void(cluster::Answer)> respond);
     void on_tick();
@@ -111,7 +111,9 @@ private:
     void rejoin(const std::string& reason, bool is_incomplete = false);
     /// Returns true if the member is about to be replaced.
     bool check_data();
-    void hand_over_shards(const std::vector<PeerFacts>& peers);
+    /// Returns null if the node is fit to lead shards.
+    const char* reason_not_to_lead() const;
+    void hand_over_shards(const std::vector<PeerFacts>& peers, const char* reason);
     void check_message_clock();
     void check_repair();
     SkewWatch::Readings peer_clocks() const;
@@ -124,7 +126,8 @@ private:
     std::unique_ptr<ClusterServer> server_;
     ShardFounding founding_;
     ClusterClock cluster_clock_;
-    /// recover() creates these four.
+    /// recover() creates these five.
+    std::unique_ptr<LeaseRenewal> lease_;
     std::unique_ptr<ReplicaGuard> guard_;
     std::unique_ptr<FailureResponse> failures_;
     std::unique_ptr<MemberReplacement> replacement_;
@@ -135,10 +138,7 @@ private:
     /// Counts the entries of StorageFindings::rolled_back that the guard has been given.
     std::size_t rollbacks_seen_ = 0;
     ClusterNode self_;
-    /// These processes of other nodes were alive while this one started.
-    std::vector<ClusterNode> met_at_start_;
-    bool is_caught_up_ = false;
-    bool has_begun_run_ = false;
+    /// The node has been in service since its start.
     bool has_joined_ = false;
     bool clock_is_set_ = false;
     std::atomic<bool> rejoins_{false};

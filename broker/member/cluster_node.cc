@@ -359,8 +359,12 @@ void ClusterServer::Node::on_frame(std::uint64_t link, cluster::LinkFrame frame)
     if (frame.type == cluster::FrameType::answer) return inquiries_->on_answer(link, frame.payload);
     if (frame.type == cluster::FrameType::formation) {
         on_formation_frame(link, frame.payload);
-    } else if (membership_ && frame.type == cluster::FrameType::proposal) {
-        membership_->submit(now_ms(), {std::move(frame.payload)});
+    } else if (membership_ && frame.type == cluster::FrameType::lease) {
+        auto message = cluster::decode_lease_message(frame.payload);
+        if (message.has_error())
+            log_.log(LogLevel::warning, "cluster: {}", message.error().message);
+        else
+            on_lease_message(std::move(*message));
     } else if (membership_) {
         auto message = cluster::decode_message(std::move(frame.payload));
         if (message.has_error())
@@ -391,6 +395,7 @@ void ClusterServer::Node::serve() {
     for (bool more = true; more && !failed_;) {
         more = serve_formation();
         if (membership_ && !failed_) more = serve_membership() || more;
+        if (membership_ && !failed_) serve_leases();
         if (membership_ && !failed_) more = serve_proposals() || more;
     }
     serving_ = false;
@@ -614,19 +619,6 @@ void ClusterServer::Node::hand_over(cluster::MembershipOutput& out) {
         streams_by_ms_ = now_ms() + kStreamPatienceMs;
 }
 
-/// To the leader, which may be this node.
-bool ClusterServer::Node::serve_proposals() {
-    const cluster::NodeId leader = membership_->leader();
-    std::vector<Bytes> due = proposals_->due(now_ms(), leader, membership_->term());
-    if (due.empty()) return false;
-    if (membership_->leads()) {
-        membership_->submit(now_ms(), std::move(due));
-        return true;
-    }
-    for (Bytes& one : due) send(leader, cluster::FrameType::proposal, std::move(one));
-    return false;
-}
-
 // ---- Operators' requests, and members that leave
 
 namespace {
@@ -637,7 +629,6 @@ using Kind = ClusterOutcome::Kind;
 constexpr std::uint64_t kDepartureMs = 15'000;
 constexpr std::uint64_t kJoinMs = 30'000;
 constexpr std::uint64_t kLookIntervalMs = 1000;
-constexpr std::uint64_t kLostCheckIntervalMs = 50;
 
 Kind kind_of(cluster::Departed how) {
     switch (how) {
@@ -911,31 +902,6 @@ void ClusterServer::Node::on_removed() {
     // Whoever sees it removed shall see its app stopped.
     if (hooks_.on_removed) hooks_.on_removed();
     publish_status();
-}
-
-/// Followers keep track too, so that a new leader need not start counting.
-void ClusterServer::Node::report_lost_members() {
-    const std::uint64_t now = now_ms();
-    if (now < next_lost_check_ms_) return;
-    next_lost_check_ms_ = now + kLostCheckIntervalMs;
-    std::vector<cluster::LostMembers::Member> others;
-    for (const cluster::NodeId id : membership_->members()) {
-        if (id == formation_->self().id) continue;
-        others.push_back(
-            {id,
-             is_there(id),
-             formation_->peers().has_ended(id),
-             formation_->peers().heard_by(id)});
-    }
-    std::vector<cluster::NodeId> lost = lost_members_.update(now, others);
-    if (!membership_->leads_all_members()) lost.clear();
-    if (lost == reported_lost_ && now < next_lost_report_ms_) return;
-    reported_lost_ = std::move(lost);
-    next_lost_report_ms_ = now + kLookIntervalMs;
-    std::vector<ClusterNode> processes;
-    for (const cluster::NodeId id : reported_lost_)
-        if (const auto peer = formation_->peers().peer(id)) processes.push_back({id, peer->starts});
-    if (!processes.empty() && hooks_.on_members_lost) hooks_.on_members_lost(std::move(processes));
 }
 
 /// Every second: who is there, who shall go, who has been gone for long.

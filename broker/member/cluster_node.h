@@ -13,7 +13,7 @@
 #include "cluster/node/cleanup.h"
 #include "cluster/node/departures.h"
 #include "cluster/node/formation.h"
-#include "cluster/node/lost_members.h"
+#include "cluster/node/leases.h"
 #include "cluster/node/membership.h"
 #include "cluster/node/proposals.h"
 #include "cluster/node/state_file.h"
@@ -55,6 +55,10 @@ public:
     ClusterStatus status() const;                                         // any thread
     void post(std::function<void()> run) { loop_.post(std::move(run)); }  // any thread
 
+    // cluster_leases.cc
+    void ask_for_lease(const cluster::LeaseRequest& request);
+    void set_echo(cluster::LeaderTime echo);
+
     // cluster_streams.cc
     void ask(
         std::uint8_t kind, const std::string& text, std::optional<cluster::NodeId> only,
@@ -95,8 +99,6 @@ private:
     void on_question(cluster::Question question, PeerInquiries::Respond respond);
     /// Clients are let in when the queues of all members that answer can be reached, or have waited for it.
     void tell_caught_up();
-    /// Other members that this one hears, or that one of those hears.
-    std::vector<ClusterNode> alive() const;
     void send(cluster::NodeId to, cluster::FrameType type, storage::Spread message);
     // cluster_node_identity.cc
     /// Finds out as whom this data directory last ran, and which cluster a blank node must rejoin.
@@ -116,7 +118,15 @@ private:
     bool serve_membership();
     /// Tells the core.
     void hand_over(cluster::MembershipOutput& out);
+    // cluster_leases.cc
+    /// `to` may be this node.
+    void send_lease_message(cluster::NodeId to, cluster::LeaseMessage message);
+    void on_lease_message(cluster::LeaseMessage message);
+    /// Returns null unless this node leads the metadata group.
+    cluster::Leases* leases();
+    void serve_leases();
     bool serve_proposals();
+    void report_lost_members();
     // Operators' requests, and members that leave.
     void make_cleanup(bool lists_all, const discovery::Settings& settings);
     void serve_departures(cluster::FormationOutput& out);
@@ -124,7 +134,6 @@ private:
     /// Returns the members with this ID or name, or else those with this name and a port.
     std::vector<cluster::NodeId> members_named(const std::string& node) const;
     void look_around();
-    void report_lost_members();
     void ask_leader(cluster::NodeId node);
     void on_cleanup_list(discovery::DiscoveryResult<discovery::PeerList> result);
     bool is_there(cluster::NodeId id) const;
@@ -169,7 +178,6 @@ private:
     std::optional<cluster::Proposals> proposals_;
     bool leading_ = false;
     bool caught_up_ = false;
-    bool told_caught_up_early_ = false;
     bool told_caught_up_ = false;
     std::uint64_t streams_by_ms_ = 0;
     bool alone_ = false;
@@ -184,10 +192,16 @@ private:
     std::unique_ptr<DiscoveryThread> discovery_;
     cluster::Departures departures_;
     std::optional<cluster::Cleanup> cleanup_;
-    cluster::LostMembers lost_members_;
+    std::optional<cluster::Leases> leases_;
+    /// This leader has yet to answer these requests.
+    std::map<cluster::NodeId, cluster::LeaseRequest> lease_requests_;
+    /// This node's last request, and the term of the leader that has got it.
+    std::optional<cluster::LeaseRequest> own_request_;
+    cluster::Term asked_in_;
+    cluster::PendingGrants grants_;
+    cluster::LeaderTime echo_;
     /// The members in the last report of report_lost_members().
     std::vector<cluster::NodeId> reported_lost_;
-    std::uint64_t next_lost_check_ms_ = 0;
     std::uint64_t next_lost_report_ms_ = 0;
     /// Nothing is done until begin_formation() or join().
     bool idle_ = false;

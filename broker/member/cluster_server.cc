@@ -33,6 +33,12 @@ void ClusterServer::start(ClusterHooks hooks, FatalHandler on_fatal) {
 void ClusterServer::propose(std::vector<ProposalRequest> proposals) {
     node_->propose(std::move(proposals));
 }
+void ClusterServer::ask_for_lease(cluster::LeaseRequest request) {
+    node_->post([this, request] { node_->ask_for_lease(request); });
+}
+void ClusterServer::set_echo(cluster::LeaderTime echo) {
+    node_->post([this, echo] { node_->set_echo(echo); });
+}
 void ClusterServer::send(std::vector<StreamBatch> batches) { node_->send(std::move(batches)); }
 void ClusterServer::send_to_groups(std::vector<GroupMessage> messages) {
     node_->send_to_groups(std::move(messages));

@@ -5,6 +5,7 @@
 #include "broker/core/core.h"
 #include "broker/net/io/event_loop.h"
 #include "cluster/discovery/discovery_error.h"
+#include "cluster/node/leases.h"
 #include "cluster/transport/inquiry.h"
 
 #include <memory>
@@ -108,11 +109,14 @@ struct ClusterHooks {
         on_stream_begun;
     std::function<void(cluster::NodeId peer, std::uint64_t stream, bool gone)> on_stream_ended;
     std::function<void(cluster::NodeId peer, std::uint64_t stream, SharedBytes batch)> on_batch;
-    /// The node is a member, and has been told all that was agreed on before. `alive` are the nodes
-    /// that it hears, or that one of those hears. If it does not hear all members yet, a second call
-    /// follows when it does, or after a few seconds. Only the last call has `is_final`.
-    std::function<void(std::vector<ClusterNode> alive, bool is_final)> on_caught_up;
-    /// On the leader, when a majority loses a process and every second after that.
+    /// The node is a member, has been told all that was agreed on before, and has streams to the
+    /// members that answer. It is called once.
+    std::function<void()> on_caught_up;
+    /// It follows on_committed for all entries that the lease requires.
+    std::function<void(cluster::LeaseGrant)> on_lease;
+    std::function<void(cluster::Settled)> on_settled;
+    /// On the leader, when processes have ceased to renew their leases, and every second after
+    /// that.
     std::function<void(std::vector<ClusterNode> lost)> on_members_lost;
     /// Once, also where it was removed before the start: the node is no member any more.
     std::function<void()> on_removed;
@@ -166,6 +170,9 @@ public:
     void checkpoint();
     /// Any thread, in order. It comes back to on_committed() of all nodes.
     void propose(std::vector<ProposalRequest> proposals);
+    /// Any thread may call these two. Proposals are sent only with the echo of a recent lease.
+    void ask_for_lease(cluster::LeaseRequest request);
+    void set_echo(cluster::LeaderTime echo);
     /// Any thread.
     void provide_state(std::uint64_t index, Bytes state);
     /// The core's thread, in order.

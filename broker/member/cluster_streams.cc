@@ -26,6 +26,7 @@ void ClusterServer::Node::make_queue_links() {
     hooks.streams.on_farewell = [this](cluster::NodeId peer) {
         loop_.post([this, peer] {
             formation_->peers().on_farewell(peer);
+            if (cluster::Leases* const granted = leases()) granted->release(peer);
             formation_->greet_soon(now_ms());
             publish_status();
         });
@@ -72,29 +73,8 @@ void ClusterServer::Node::tell_caught_up() {
         const bool awaited = id != formation_->self().id && formation_->peers().is_fresh(id);
         if (awaited && !reached_.contains(id) && now_ms() < streams_by_ms_) return;
     }
-    std::vector<ClusterNode> others = alive();
-    // The group may be quicker than the greetings by which nodes hear of each other.
-    const bool hears_most = 2 * (others.size() + 1) > membership_->members().size();
-    const auto hears = [this](cluster::NodeId id) { return is_there(id); };
-    told_caught_up_ =
-        now_ms() >= streams_by_ms_ || std::ranges::all_of(membership_->members(), hears);
-    if (told_caught_up_ || (hears_most && !std::exchange(told_caught_up_early_, true)))
-        hooks_.on_caught_up(std::move(others), told_caught_up_);
-}
-
-std::vector<ClusterNode> ClusterServer::Node::alive() const {
-    std::set<cluster::NodeId> heard;
-    for (const cluster::NodeId id : membership_->members()) {
-        if (!is_there(id)) continue;
-        heard.insert(id);
-        if (const auto others = formation_->peers().heard_by(id))
-            heard.insert(others->begin(), others->end());
-    }
-    heard.erase(formation_->self().id);
-    std::vector<ClusterNode> out;
-    for (const cluster::NodeId id : heard)
-        if (const auto peer = formation_->peers().peer(id)) out.push_back({id, peer->starts});
-    return out;
+    told_caught_up_ = true;
+    hooks_.on_caught_up();
 }
 
 void ClusterServer::Node::send(std::vector<StreamBatch> batches) {

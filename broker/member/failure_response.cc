@@ -1,6 +1,5 @@
 #include "broker/member/failure_response.h"
 
-#include "broker/core/definitions/lost_queues.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/api/node_facts.h"
 #include "cluster/node/peer.h"
@@ -29,22 +28,6 @@ std::map<NodeId, LinkComparison::Links> reported_links(const ClusterStatus& stat
 }
 
 }  // namespace
-
-void FailureResponse::delete_queues_of(const std::vector<ClusterNode>& lost) {
-    for (const ClusterNode& node : lost) {
-        ChangeDefinitions change{delete_transient_queues(core_.topology(), node), {}};
-        if (change.commands.empty()) continue;
-        const auto queues = std::ranges::count_if(change.commands, [](const MetadataCommand& one) {
-            return std::holds_alternative<DeleteQueue>(one);
-        });
-        log_.log(
-            LogLevel::info,
-            "cluster: node {} is down, so its {} exclusive and non-durable queues are deleted",
-            to_text(node.id),
-            queues);
-        thread_.administer(std::move(change), [](const AdminReply&) {});
-    }
-}
 
 void FailureResponse::check_links() {
     const ClusterStatus status = cluster_.status();

@@ -1,4 +1,4 @@
-// FailureResponse decides what a node does when the cluster loses a member or a single link. It
+// FailureResponse decides what a node does when the cluster loses a single link. It
 // runs on the core's thread.
 #pragma once
 
@@ -20,8 +20,6 @@ public:
         LogSink& log)
         : core_(core), thread_(thread), cluster_(cluster), clock_(clock), log_(log) {}
 
-    /// Deletes the exclusive and non-durable queues of processes that the majority has lost.
-    void delete_queues_of(const std::vector<ClusterNode>& lost);
     /// Hands the metadata group and the shards that this node leads to a member that reaches more
     /// nodes, so that the nodes behind a cut link are served again. It is called every second.
     void check_links();

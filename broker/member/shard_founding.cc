@@ -86,7 +86,6 @@ void ShardFounding::look() {
     const ClusterStatus cluster = cluster_.status();
     std::vector<cluster::NodeId> members = cluster.others;
     members.push_back(cluster_.node().id);
-    core_.note_voters(cluster.voters);
     std::ranges::sort(members);
     const bool all_run = std::ranges::all_of(cluster.nodes, &ClusterStatus::Node::running);
     sharing_.watch(core_.topology().shards(), members, all_run, clock_.now().monotonic);

@@ -526,7 +526,7 @@ void Endpoint::end_send(Sending& sending, std::size_t place, PublishEnd end, boo
     // The exchange takes a delayed message even if its queue has just been deleted.
     const broker::QueueEntry* const queue = find(sending.action.queue);
     if (!queue) return sending.fail(place, no_such_queue());
-    const bool remains = queue->uid == sending.queue && !contents_of(*queue).stays_empty;
+    const bool remains = queue->uid == sending.queue && !queue->is_judged;
     sending.end(place, remains ? end : PublishEnd::refused);
 }
 

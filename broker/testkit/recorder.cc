@@ -274,7 +274,7 @@ void Recorder::on_forwarded(
 
 void Recorder::on_unused(const broker::QueueEntry& queue, const char* reason) {
     kit_.lost_consumers.remove(queue.vhost->name(), queue.name);
-    if (!queue.going) add_of_queue("delete", queue, {})["reason"] = reason;
+    if (!queue.going && !queue.is_judged) add_of_queue("delete", queue, {})["reason"] = reason;
 }
 
 void Recorder::on_lease(

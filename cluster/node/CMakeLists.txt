@@ -7,9 +7,9 @@ leveret_library(leveret_cluster_node COLD
         formation_context.cc
         formation_message.cc
         founding.cc
+        leases.cc
         link_comparison.cc
         listing_schedule.cc
-        lost_members.cc
         membership.cc
         node_state.cc
         peer_view.cc

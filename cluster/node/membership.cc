@@ -83,6 +83,13 @@ std::vector<NodeId> Membership::members() const {
     return out;
 }
 
+Leases::Log Membership::log_for_leases() const {
+    Leases::Log log{
+        group_.confirmed_ms(), group_.log().last().value(), group_.commit_index().value(), {}};
+    for (const Member& one : configuration().members()) log.members.push_back(one.id);
+    return log;
+}
+
 void Membership::admit(std::uint64_t now_ms, std::uint64_t link, const Peer& peer) {
     now_ms_ = now_ms;
     if (!leads()) {

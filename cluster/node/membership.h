@@ -6,6 +6,7 @@
 #pragma once
 
 #include "cluster/node/formation_message.h"
+#include "cluster/node/leases.h"
 #include "cluster/node/proposals.h"
 #include "cluster/raft/raft_group.h"
 #include "protocol/base/log_sink.h"
@@ -88,6 +89,9 @@ public:
     /// It leads, and members() are those of the cluster. A node that has just started may be elected before it has gone through its own log.
     bool leads_all_members() const { return leads() && committed_ == group_.configuration(); }
     std::vector<NodeId> members() const;
+    /// take() has returned all entries up to this index.
+    LogIndex applied() const { return group_.applied(); }
+    Leases::Log log_for_leases() const;
     const Configuration& configuration() const { return group_.configuration(); }
     /// As agreed on; former members have none, and kGone starts.
     const std::map<NodeId, Peer>& addresses() const { return addresses_; }

@@ -31,8 +31,14 @@ Result<ProposedCommand> decode_proposal(ByteView bytes) {
 }
 
 void Proposals::add(std::uint64_t number, Bytes command) {
-    ASSERT(waiting_.empty() || waiting_.back().number + 1 == number);
-    waiting_.push_back({number, encode_proposal({self_, starts_, number, std::move(command)})});
+    Bytes encoded = encode_proposal({self_, starts_, number, std::move(command)});
+    if (number == last_number_ + 1) {
+        waiting_.push_back({++last_number_, std::move(encoded)});
+        return;
+    }
+    ASSERT(number <= last_number_);
+    if (!waiting_.empty() && number >= waiting_.front().number)
+        waiting_[number - waiting_.front().number].encoded = std::move(encoded);
 }
 
 void Proposals::committed(const ProposedCommand& proposal) {

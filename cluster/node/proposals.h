@@ -30,7 +30,7 @@ public:
 
     Proposals(NodeId self, std::uint64_t starts) : self_(self), starts_(starts) {}
 
-    /// Numbers without gaps.
+    /// Numbers without gaps. An earlier number replaces the command if that has not come back yet.
     void add(std::uint64_t number, Bytes command);
     /// The group has agreed on it; it is carried out where all before it are.
     void committed(const ProposedCommand& proposal);
@@ -47,6 +47,7 @@ private:
 
     const NodeId self_;
     const std::uint64_t starts_;
+    std::uint64_t last_number_ = 0;
     std::deque<Waiting> waiting_;
     /// So many of them were sent to this leader.
     std::size_t sent_ = 0;

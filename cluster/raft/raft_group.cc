@@ -464,6 +464,12 @@ std::uint64_t RaftGroup::leads_surely_until_ms() const {
     return lease_.end_ms(configuration_, options_.self);
 }
 
+std::uint64_t RaftGroup::confirmed_ms() const {
+    if (state() != GroupState::leader) return 0;
+    const std::uint64_t end_ms = lease_.end_ms(configuration_, options_.self);
+    return end_ms == 0 ? 0 : end_ms - lease_.length_ms();
+}
+
 LogIndex RaftGroup::commit_index() const {
     return LogIndex{lvt_engine_commit_index(engine_.get())};
 }

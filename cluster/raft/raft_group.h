@@ -164,6 +164,9 @@ public:
     NodeId leader() const;
     /// Where this node leads: no other one does so before that. 0: it may already.
     std::uint64_t leads_surely_until_ms() const;
+    /// Returns the send time of this leader's latest message that a majority has answered, or 0.
+    /// Any later leader is elected after that time.
+    std::uint64_t confirmed_ms() const;
     /// Where this node leads: no other one is sure of that from then on, however it was elected.
     std::uint64_t leads_alone_from_ms() const { return lease_.earlier_leases_end_ms(); }
     /// It gave up a handover, and is sure again only behind a word of its own: submit_barrier().

@@ -19,7 +19,7 @@ namespace lvt::cluster {
 enum class FrameType : std::uint8_t {
     formation = 1,  // formation_message.h
     group = 2,      // raft/message.h
-    proposal = 3,   // node/proposals.h, to whoever leads the group
+    lease = 3,      // node/leases.h, to and from whoever leads the group
     stream =
         4,  // what is not lost on the way while the link stands (broker/net/peer/peer_streams.h)
     question = 5,  // inquiry.h

@@ -1,5 +1,4 @@
-// Restarts some or all nodes of a cluster at once. Its non-durable exchanges last for as long as any
-// node keeps running.
+// Restarts some or all nodes of a cluster at once. Every node then has the same exchanges.
 #include "broker/core/topology/topology.h"
 #include "tests/simulation/cluster.h"
 #include "tests/storage/seeds.h"
@@ -50,7 +49,7 @@ TEST(RestartSimulation, ASlowSurvivorKeepsTheExchanges) {
     });
 }
 
-TEST(RestartSimulation, ARestartOfAllEndsTheExchanges) {
+TEST(RestartSimulation, ARestartOfAllKeepsTheExchanges) {
     play_seeds(storage::seeds(10), [](Cluster& cluster) {
         form_with_exchange(cluster);
         Node& last = cluster.any_node();
@@ -59,46 +58,20 @@ TEST(RestartSimulation, ARestartOfAllEndsTheExchanges) {
         if (cluster.chance(2)) last.start();
         await_open_nodes(cluster);
         for (const Node& node : cluster.nodes)
-            require(!node.is_running() || !has_exchange(node), "the exchange ends");
+            require(!node.is_running() || has_exchange(node), "the exchange stays");
     });
 }
 
-/// Kills all nodes, and starts the first two. Returns while they wait for the third.
-void restart_two_of_three(Cluster& cluster) {
-    cluster.nodes[2].kill();
-    restart_others(cluster, cluster.nodes[2]);
-    cluster.await([&] { return !cluster.nodes[0].status().leader.empty(); }, "a leader is known");
-    cluster.pass(Milliseconds(1500));
-    require(!cluster.nodes[0].is_open(), "a node waits for the third");
-    NodeFacts facts;
-    cluster.nodes[0].parts().member->describe(facts);
-    require(facts.cannot_serve.starts_with("this node is starting"), "its health checks fail");
-}
-
-TEST(RestartSimulation, ANodeThatHangsInItsStartLeavesNewExchangesAlone) {
+TEST(RestartSimulation, ANodeWithoutAMajorityStaysClosedUntilItHasOne) {
     play_seeds(storage::seeds(5), [](Cluster& cluster) {
         form_with_exchange(cluster);
-        restart_two_of_three(cluster);
-        cluster.nodes[0].host.paused_until = cluster.platform.now + Milliseconds(30'000);
-        cluster.nodes[1].kill();
-        for (const std::size_t other : {1U, 2U}) cluster.nodes[other].start();
-        cluster.await([&] { return cluster.nodes[1].is_open(); }, "two nodes serve");
-        declare_exchange(cluster.nodes[1]);
-        await_open_nodes(cluster);
-        require(cluster.all_nodes(has_exchange), "the new exchange stays");
-    });
-}
-
-TEST(RestartSimulation, ANodeDoesNotOpenWithExchangesThatItWillDelete) {
-    play_seeds(storage::seeds(5), [](Cluster& cluster) {
-        form_with_exchange(cluster);
-        restart_two_of_three(cluster);
-        cluster.nodes[1].kill();
+        for (Node& node : cluster.nodes) node.kill();
+        cluster.nodes[0].start();
         cluster.pass(Milliseconds(20'000));
         require(!cluster.nodes[0].is_open(), "the node stays closed");
         cluster.nodes[1].start();
         await_open_nodes(cluster);
-        require(!has_exchange(cluster.nodes[0]), "the exchange ends");
+        require(has_exchange(cluster.nodes[0]), "the exchange stays");
     });
 }
 

@@ -7,9 +7,9 @@
 #include "broker/core/definitions/definitions.h"
 #include "broker/core/definitions/link_records.h"
 #include "broker/core/definitions/long_names.h"
+#include "broker/core/definitions/queue_closing.h"
 #include "broker/core/definitions/vhost_protection.h"
 #include "broker/core/delivery/dispatcher.h"
-#include "broker/core/delivery/hidden_messages.h"
 #include "broker/core/delivery/queue_limits.h"
 #include "broker/core/replication/shard_placement.h"
 #include "broker/core/replication/shards.h"
@@ -253,32 +253,26 @@ void Administration::administer(AdminId id, RemoveQueue& request) {
     remove(id, request, core_.now.monotonic + kLeaderTimeout);
 }
 
-void Administration::remove(
-    AdminId id, const RemoveQueue& request, Milliseconds deadline,
-    std::optional<storage::Seq> next_seq) {
+void Administration::remove(AdminId id, const RemoveQueue& request, Milliseconds deadline) {
     QueueEntry* const entry = queue_to_operate(request.vhost, request.queue);
     if (!entry) return answer(id, {AdminOutcome::not_found, request.queue, 0});
-    const Queue* const queue = entry->here.get();
+    Queue* const queue = entry->here.get();
     const bool is_conditional = request.if_empty || request.if_unused;
     if (!queue && is_conditional) return answer(id, elsewhere(*entry));
-    const std::uint64_t ready = queue ? listed_ready(*queue) : 0;
-    if (request.if_empty && (ready > 0 || has_hidden_messages(core_, *queue)))
-        return answer(id, {AdminOutcome::not_empty, request.queue, 0});
-    if (request.if_unused && !queue->consumers.empty())
-        return answer(id, {AdminOutcome::in_use, request.queue, 0});
-    // The operator may have given up, so a deletion that has waited takes no newer messages.
-    if (next_seq && (*next_seq != queue->order.next_seq() || deadline <= core_.now.monotonic))
-        return answer(id, {AdminOutcome::unavailable, "the queue's leader has changed", 0});
-    if (is_conditional && changes_.must_wait_to_judge(*queue, request.if_unused))
-        return delayed_.push_back(
-            [=, this, seq = queue->order.next_seq()] { remove(id, request, deadline, seq); });
-    if (is_conditional && !changes_.can_judge(*entry))
-        return answer(id, {AdminOutcome::unavailable, "the cluster has no majority", 0});
-    AdminReply reply{AdminOutcome::done, {}, ready};
+    DeletionConditions conditions{request.if_empty, {}};
+    if (request.if_unused)
+        conditions.is_used = [](const Queue& one) { return !one.consumers.empty(); };
+    AdminReply reply = queue ? check_conditions(core_, *queue, conditions) : AdminReply();
+    if (reply.outcome != AdminOutcome::done) return answer(id, std::move(reply));
+    if (core_.clustered() && !is_conditional)
+        return (void)changes_.propose_deletion(*entry, Proposal::AnswerAdmin{id, std::move(reply)});
     if (core_.clustered()) {
-        if (request.if_empty) entry->here->stays_empty = true;
-        const ChangeDefinitions change = changes_.begin_deletion(*entry, is_conditional);
-        (void)changes_.propose(change, Proposal::AnswerAdmin{id, std::move(reply)});
+        if (!closing_.holds(*entry))
+            closing_.judge(*queue, conditions, std::bind_front(&Administration::answer, this, id));
+        else if (core_.now.monotonic < deadline)
+            delayed_.push_back([=, this] { remove(id, request, deadline); });
+        else
+            answer(id, {AdminOutcome::unavailable, "another deletion of the queue is pending", 0});
         return;
     }
     const bool persistent = entry->persistent;
@@ -294,7 +288,7 @@ void Administration::administer(AdminId id, CloseConnections& request) {
         for (auto& session : lane) {
             if (!session || session->closing || session->internal) continue;
             if (!request.all && !numbers.contains(session->number)) continue;
-            sessions_.close_for_operator(*session, request.reason);
+            sessions_.force_close(*session, request.reason);
             ++reply.count;
         }
     }

@@ -13,6 +13,7 @@ namespace lvt::broker {
 
 class Definitions;
 class Dispatcher;
+class QueueClosing;
 class Sessions;
 class Shards;
 
@@ -20,13 +21,14 @@ class Administration {
 public:
     Administration(
         CoreContext& core, Sessions& sessions, Dispatcher& dispatcher, Shards& shards,
-        Definitions& definitions, ClusterChanges& changes)
+        Definitions& definitions, ClusterChanges& changes, QueueClosing& closing)
         : core_(core),
           sessions_(sessions),
           dispatcher_(dispatcher),
           shards_(shards),
           definitions_(definitions),
-          changes_(changes) {}
+          changes_(changes),
+          closing_(closing) {}
 
     // Each AdminRequest has one overload, which ends in answer() or answer_when_durable().
     void administer(AdminId id, ChangeDefinitions& request);
@@ -51,10 +53,7 @@ public:
 private:
     // These wait for the queue until `deadline` if necessary.
     void purge(AdminId id, const PurgeQueue& request, Milliseconds deadline);
-    /// `next_seq` was that of the queue when the deletion began to wait.
-    void remove(
-        AdminId id, const RemoveQueue& request, Milliseconds deadline,
-        std::optional<storage::Seq> next_seq = std::nullopt);
+    void remove(AdminId id, const RemoveQueue& request, Milliseconds deadline);
 
     /// Returns true if the import has more to do.
     bool step(Import& import);
@@ -68,6 +67,7 @@ private:
     Shards& shards_;
     Definitions& definitions_;
     ClusterChanges& changes_;
+    QueueClosing& closing_;
     /// Only the first import is in progress.
     std::deque<std::unique_ptr<Import>> imports_;
     std::vector<std::function<void()>> delayed_;

@@ -270,6 +270,8 @@ MoveJob::Target MoveJob::target_of(const Queue& queue, const Message& message) {
     const VirtualHost& vhost = *queue.entry.vhost;
     QueueEntry* const found = vhost.find_queue(name);
     if (!found || found->going) return {.refusal = fmt::format("there is no queue '{}'", name)};
+    if (core_.is_closed(*found))
+        return {.refusal = fmt::format("queue '{}' is about to be deleted", name)};
     if (found->exclusive) return {.refusal = fmt::format("queue '{}' is exclusive", name)};
     if (letters_.mover().is_down(*found)) {
         failure_ = fmt::format("the node of queue '{}' is down", name);

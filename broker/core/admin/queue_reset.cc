@@ -16,8 +16,6 @@ constexpr std::uint64_t kLongestWaitMs = 3'153'600'000'000;
 
 void QueueReset::administer(AdminId id, const EmptyQueues&) {
     drop_unacknowledged();
-    for (const auto& [vhost_name, vhost] : core_.topology.vhosts())
-        for (const auto& [name, exchange] : vhost->exchanges()) exchange->forwarded_delays = {};
     AdminReply reply;
     core_.topology.for_each_queue([&](Queue& queue) {
         if (!drop_waiting(queue)) ++reply.left;

@@ -26,9 +26,10 @@ using AdminId = StrongId<struct AdminIdTag, std::uint64_t>;
 /// nothing. What is deleted goes with all that hangs on it, connections included. A PutQueue needs no uid.
 struct ChangeDefinitions {
     enum class Require : std::uint8_t {
-        nothing,  // a put creates or changes; what is deleted may be missing
-        absent,   // refused as `exists` where what is put exists
-        present,  // refused as not_found where what is put or deleted does not exist
+        nothing,   // a put creates or changes; what is deleted may be missing
+        absent,    // refused as `exists` where what is put exists
+        present,   // refused as not_found where what is put or deleted does not exist
+        expected,  // see expecting() in definitions/proposals.h
     };
     std::vector<MetadataCommand> commands;
     Require require = Require::nothing;

@@ -185,8 +185,8 @@ struct BeginSeed {};
 struct ForgetNode {
     cluster::NodeId node;
 };
-/// The proposer begins to serve in a new process. `alive` are the other nodes that it hears, or that one of those hears, in their processes of now. Where none of
-/// these had begun, all had stopped, and exchanges that are not durable go: they live as long as any node of the cluster does.
+/// Only logs below feature level 0.6 have this command. It deletes the exchanges that are not
+/// durable, unless one of the `alive` processes has served clients.
 struct BeginRun {
     std::vector<ClusterNode> alive;
 };

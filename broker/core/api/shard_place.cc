@@ -10,10 +10,8 @@ using cluster::NodeId;
 
 namespace {
 
-/// A leader stays confirmed for the length of a lease after a reply.
-constexpr Milliseconds kReplyLastsFor{250};
-/// After a gap of this length, the followers may have elected another leader.
-constexpr Milliseconds kReplyGapMax{500};
+/// A gap between two leases is short if it is shorter than a lease.
+constexpr Milliseconds kShortGap{250};
 
 }  // namespace
 
@@ -56,26 +54,13 @@ bool ShardPlace::change(NodeId node, ShardPart part) {
 
 bool ShardPlace::note_lease(Milliseconds until, Milliseconds now) {
     const bool had_lease = leader_lease_until > now;
-    const bool was_confirmed = is_leader_confirmed(now);
-    if (until == Milliseconds(0)) {
-        last_reply = last_lease_end = Milliseconds(0);
-    } else if (until > leader_lease_until) {
-        if (now > last_reply + kReplyGapMax) first_reply = now;
-        last_reply = now;
-    }
     leader_lease_until = until;
-    if (until > now) last_lease_end = until;
-    return until > now ? !had_lease : !was_confirmed && is_leader_confirmed(now);
-}
-
-bool ShardPlace::is_leader_confirmed(Milliseconds now) const {
-    if (leader_lease_until > now) return true;
-    // A leader that was paused or cut off first gets replies to its messages from before that time.
-    return now < last_reply + kReplyLastsFor && leader_lease_until > first_reply + kReplyGapMax;
+    if (until > now || until == Milliseconds(0)) last_lease_end = until;
+    return until > now && !had_lease;
 }
 
 bool ShardPlace::has_recent_lease(Milliseconds now) const {
-    return last_lease_end > now - kReplyLastsFor;
+    return last_lease_end > now - kShortGap;
 }
 
 }  // namespace lvt::broker

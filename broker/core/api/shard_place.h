@@ -52,11 +52,8 @@ struct ShardPlace {
         ++leader_changes;
     }
     /// Records the end of this leader's lease, which is 0 if it has none. Returns true if the lease
-    /// has begun, or is_leader_confirmed() has become true.
+    /// has begun.
     bool note_lease(Milliseconds until, Milliseconds now);
-    /// Returns true if this leader has its lease, or if a majority keeps replying to it, although
-    /// too slowly for a lease without gaps.
-    bool is_leader_confirmed(Milliseconds now) const;
     /// Returns true if this leader has its lease, or is in a short gap between two leases.
     bool has_recent_lease(Milliseconds now) const;
 
@@ -71,15 +68,10 @@ struct ShardPlace {
     /// If this node leads, no other node can lead before this monotonic time. A message that is
     /// delivered later might be delivered twice.
     Milliseconds leader_lease_until{0};
-    /// Between these monotonic times, a majority has replied to this leader without a long gap.
-    Milliseconds first_reply{0};
-    Milliseconds last_reply{0};
     /// This is the end of the last lease that this leader has learned of in time.
     Milliseconds last_lease_end{0};
     /// This node leads, and delivers nothing until the consumers of the previous leader attach.
     bool attaching = false;
-    /// Some of those consumers may still attach. That lasts longer than deliveries can wait.
-    bool awaits_consumers = false;
 };
 
 }  // namespace lvt::broker

@@ -46,6 +46,8 @@ using StoreRequest = std::variant<
     DropPageRequest, FollowJournalRequest>;
 
 /// For the metadata group: it comes back to every node's Core::on_committed() once the cluster has agreed on it. Numbers have no gaps.
+/// A number that comes again withdraws its proposal: the new command is sent in place of the old
+/// one.
 struct ProposalRequest {
     std::uint64_t number = 0;
     Bytes command;
@@ -108,6 +110,8 @@ struct TurnOutput {
     std::vector<PeerBatch> peers;
     std::vector<GroupMessage> group_messages;
     std::vector<Relayed> relayed;
+    /// These nodes are expelled, and the core has ended its streams to them.
+    std::vector<cluster::NodeId> expelled;
     /// Core::store_group(): all up to this ticket is durable.
     std::optional<std::uint64_t> group_stored;
     /// A GroupRecord with `checkpoint` shall be stored.
@@ -125,6 +129,7 @@ struct TurnOutput {
         peers.clear();
         group_messages.clear();
         relayed.clear();
+        expelled.clear();
         group_stored.reset();
         checkpoint_wanted = false;
         grown_bytes = 0;

@@ -97,9 +97,13 @@ std::optional<ChannelKey> CommandOrder::take_released() {
     return std::nullopt;
 }
 
+void CommandOrder::lose_running(Sender sender) {
+    if (Place* const place = running_in(sender)) place->has_run_ = false;
+}
+
 void CommandOrder::begin_loss(Sender sender) {
     if (!sender.is_ordered) return;
-    if (Place* const place = running_in(sender)) place->has_run_ = false;
+    lose_running(sender);
     connections_[sender.connection].losses.insert(sender.channel);
 }
 

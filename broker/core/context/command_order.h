@@ -92,6 +92,9 @@ public:
     std::optional<ChannelKey> take_released();
     std::optional<ChannelKey> take_released(std::uint64_t connection);
 
+    /// The publish that the channel is running has failed, so the acks that wait behind it become
+    /// requeues.
+    void lose_running(Sender sender);
     /// A publish is lost, and the client may acknowledge its job before it learns of that. Its acks
     /// become requeues until end_loss() is called for the same channel.
     void begin_loss(Sender sender);

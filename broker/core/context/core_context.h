@@ -23,6 +23,7 @@
 #include "protocol/base/log_sink.h"
 #include "protocol/base/random.h"
 
+#include <algorithm>
 #include <deque>
 #include <map>
 #include <optional>
@@ -30,6 +31,14 @@
 #include <vector>
 
 namespace lvt::broker {
+
+struct ClosedQueue {
+    /// This names the closing, so that a late verdict cannot apply to another one.
+    std::uint64_t token = 0;
+    /// This node has learned of it at this monotonic time.
+    Milliseconds since{0};
+    bool is_reopening = false;
+};
 
 struct CoreContext {
     CoreContext(CoreOptions core_options, Random& core_random, LogSink& core_log)
@@ -44,6 +53,16 @@ struct CoreContext {
     CoreContext& operator=(const CoreContext&) = delete;
 
     bool clustered() const { return node.id.value() != 0; }
+    /// Returns false while the node must neither handle its clients' input nor run its queues.
+    bool serves() const { return now.monotonic < serves_until; }
+    bool is_closed(const QueueEntry& queue) const { return closed_queues.contains(queue.uid); }
+    bool is_any_closed(const Route& route) const {
+        const auto is_closed_at = [this](const QueueEntry* one) { return is_closed(*one); };
+        return !closed_queues.empty() && (std::ranges::any_of(route.elsewhere, is_closed_at) ||
+                                          std::ranges::any_of(route.queues, [this](Queue* one) {
+                                              return is_closed(one->entry);
+                                          }));
+    }
     /// Returns true if the message's publisher may have to wait: for an alarm, for the journal, or
     /// for disk space.
     bool is_short(const Message& message) const {
@@ -80,6 +99,9 @@ struct CoreContext {
     std::optional<Milliseconds> turn_began;
     /// The broker is about to stop.
     bool stopping = false;
+    /// This is the monotonic end of the node's lease, or 0 if it is out of service. See Service.
+    Milliseconds serves_until = Milliseconds::max();
+    bool is_out_of_service = false;
 
     MessageGauge message_bytes = std::make_shared<MessageGauge::element_type>();
     /// This counts the publishes that wait in their channels. It must outlive the channels.
@@ -121,11 +143,12 @@ struct CoreContext {
     Milliseconds pending_acks_since{0};
     /// These channels wait for a shard leader (see LeaderWait). Some may be closed by now.
     std::vector<ChannelKey> awaiting_leader;
-    /// At this monotonic time, this node has last learned of a new leader of any shard.
-    Milliseconds leaders_changed_at{0};
-    /// These are the latest queues that the cluster's log has deleted without the condition
-    /// if-empty. Other nodes may still route messages to them.
-    std::deque<storage::QueueUid> deleted_with_contents;
+    /// These wait for the definitions (Sessions::wait_for_definitions). Some may be closed by now.
+    std::vector<ChannelKey> awaiting_definitions;
+    /// Nothing new may be sent to these queues, because they await a verdict. See QueueClosing.
+    std::map<storage::QueueUid, ClosedQueue> closed_queues;
+    /// Each shard has answered this node's publishes up to this mark. See PublishRetries.
+    std::map<cluster::NodeId, std::uint64_t> answered_marks;
     /// This has the monotonic time when placement_for() first found each shard without a leader.
     std::map<cluster::NodeId, Milliseconds> leaderless_since;
     ShardBalancer balancer;

@@ -49,9 +49,11 @@ std::uint64_t jobs_of(const SessionState& session) {
 
 bool is_blocked(const ChannelState& channel) { return channel.parked == ParkReason::alarm; }
 
-bool awaits_leader(const SessionState& session) {
-    return std::ranges::any_of(
-        session.channels, [](const auto& one) { return one.second->parked == ParkReason::leader; });
+bool awaits_cluster(const SessionState& session) {
+    return std::ranges::any_of(session.channels, [](const auto& one) {
+        const ParkReason reason = one.second->parked;
+        return reason == ParkReason::leader || reason == ParkReason::definitions;
+    });
 }
 
 const char* reason_of(AlarmState alarm) {
@@ -277,7 +279,7 @@ void FlowControl::release() {
                 }
             }
             const Queue* const queue = core_.topology.find_queue(session->throttled_for);
-            if (!disk_behind && !(queue && queue->behind) && !awaits_leader(*session)) {
+            if (!disk_behind && !(queue && queue->behind) && !awaits_cluster(*session)) {
                 set(*session, ThrottleReason::backlog, false);
                 session->throttled_for = {};
             }

@@ -14,17 +14,6 @@ namespace {
 /// A stream ends if more of its batches wait for this node's metadata to catch up.
 constexpr std::uint64_t kHeldBytesMax = std::uint64_t{64} << 20;
 
-bool is_awaited(const RemoteNode& peer, std::uint64_t index) {
-    return peer.applied_index && *peer.applied_index >= peer.overdue_index &&
-           *peer.applied_index < index;
-}
-
-template <class Number>
-Result<void> read_number(ByteView text, Number& into) {
-    if (std::from_chars(text.data(), text.data() + text.size(), into).ec == std::errc()) return {};
-    return Error{ErrorKind::corrupt, "it sent an invalid number"};
-}
-
 Result<void> read_limit_counts(ByteView text, LimitCounts& into) {
     std::optional<LimitCounts> counts = LimitCounts::decode(text);
     if (!counts)
@@ -49,11 +38,6 @@ RemoteNode* Peers::reachable(cluster::NodeId id) const {
     return found != peers_.end() && found->second->up ? found->second.get() : nullptr;
 }
 
-bool Peers::was_lost_since(cluster::NodeId id, Milliseconds time) const {
-    const auto found = peers_.find(id);
-    return found != peers_.end() && found->second->lost_at >= time;
-}
-
 bool Peers::any_behind() const {
     return std::ranges::any_of(peers_, [](const auto& entry) {
         return entry.second->unanswered_bytes > kPeerUnansweredBytesMax / 2;
@@ -75,24 +59,15 @@ RemoteNode& Peers::begin_stream(cluster::NodeId id, ByteView name) {
     peer.up = true;
     ++peer.stream;
     tell(peer, PeerHello{core_.node.id, core_.node.starts});
-    send_applied_index(peer);
     return peer;
-}
-
-bool Peers::reaches_majority() const {
-    const auto reached = std::ranges::count_if(
-        voters_, [this](cluster::NodeId id) { return id == core_.node.id || reachable(id); });
-    return voters_.empty() || 2 * reached > std::ssize(voters_);
 }
 
 void Peers::end_stream(RemoteNode& peer) {
     if (!std::exchange(peer.up, false)) return;
-    peer.lost_at = core_.now.monotonic;
     peer.greeted = false;
     peer.out.clear();
     peer.batches_sent = peer.batches_received = 0;
-    peer.sent_needed_index = peer.needed_index = peer.overdue_index = 0;
-    peer.applied_index.reset();
+    peer.sent_needed_index = peer.needed_index = 0;
     peer.held.clear();
     peer.held_bytes = 0;
     peer.fault.reset();
@@ -171,25 +146,9 @@ Result<void> Peers::handle_item(RemoteNode& peer, PeerItem& item) {
         return {};
     }
     if (const auto* const aside = std::get_if<PeerDirectReply>(&item)) {
-        if (aside->name == kApplied) return read_number(aside->vhost, peer.applied_index.emplace());
         if (aside->name == kLimitCounts) return read_limit_counts(aside->vhost, peer.limit_counts);
     }
     return listener_.take(peer, item);
-}
-
-void Peers::send_applied_index(RemoteNode& peer) const {
-    send_aside(peer, core_.pool, kApplied, std::to_string(core_.topology.applied().index));
-}
-
-bool Peers::all_have_applied(std::uint64_t index) const {
-    return std::ranges::none_of(
-        peers_, [index](const auto& entry) { return is_awaited(*entry.second, index); });
-}
-
-void Peers::stop_waiting_for(std::uint64_t index) {
-    for (const auto& [id, peer] : peers_) {
-        if (is_awaited(*peer, index)) peer->overdue_index = index;
-    }
 }
 
 /// Resumes the batches that waited for this node to apply more of the metadata log.
@@ -214,7 +173,7 @@ void Peers::resume_held_batches() {
 /// it.
 void Peers::add_needed_index(RemoteNode& peer) const {
     const std::uint64_t index = core_.topology.applied().index;
-    if (core_.topology.shards().empty() || peer.sent_needed_index == index) return;
+    if (peer.sent_needed_index == index) return;
     // The first batch must start with the greeting, and none of its items needs the index.
     if (std::exchange(peer.sent_needed_index, index) == 0)
         return append_peer_item(peer.out, PeerNeeds{index});

@@ -31,15 +31,10 @@ public:
     /// Returns null if there is no stream to the node.
     RemoteNode* reachable(cluster::NodeId id) const;
     RemoteNode* reachable_home(const QueueEntry& queue) const { return reachable(queue.server); }
-    /// Returns true if the last stream to the node has ended at that monotonic time, or later.
-    bool was_lost_since(cluster::NodeId id, Milliseconds time) const;
     /// Returns the error for a client whose queue is on an unreachable node.
     amqp::AmqpError unreachable(const QueueEntry& queue) const;
     /// Returns true while a node has so many unanswered publishes that publishers stay throttled.
     bool any_behind() const;
-    /// Returns true if this node and those to which it has a stream are most of the voters.
-    bool reaches_majority() const;
-    void note_voters(std::vector<cluster::NodeId> voters) { voters_ = std::move(voters); }
 
     /// Ends the previous stream, if there is one, and sends the greeting.
     RemoteNode& begin_stream(cluster::NodeId id, ByteView name);
@@ -49,13 +44,6 @@ public:
     void resume_held_batches();
     /// See Core::relay().
     void relay(cluster::NodeId id, Bytes bytes);
-
-    /// Sends the peer the index up to which this node has applied the metadata log.
-    void send_applied_index(RemoteNode& peer) const;
-    /// Considers only the nodes that have a stream and are not overdue.
-    bool all_have_applied(std::uint64_t index) const;
-    /// Marks the nodes that have not applied `index` as overdue.
-    void stop_waiting_for(std::uint64_t index);
 
     /// Moves the batches of this turn into the turn's output.
     void end_turn();
@@ -68,7 +56,6 @@ private:
 
     CoreContext& core_;
     PeerListener& listener_;
-    std::vector<cluster::NodeId> voters_;
     std::map<cluster::NodeId, std::unique_ptr<RemoteNode>> peers_;
 };
 

@@ -5,7 +5,6 @@
 #include "broker/core/api/message_stats.h"
 #include "broker/core/api/turn.h"
 #include "broker/core/commit/commit_builder.h"
-#include "broker/core/context/change_pipeline.h"
 #include "broker/core/context/command_order.h"
 #include "broker/core/context/freed_ids.h"
 #include "broker/core/peer/remote_peers.h"
@@ -57,21 +56,42 @@ struct Transaction {
     bool refused = false;
     /// The answers of shards and other nodes that tx.commit-ok waits for; null outside a cluster.
     RemoteWaitPtr answers;
+    /// The connection's earlier publishes to other logs are stored.
+    bool is_in_order = false;
     /// With ProtocolTraits::commits_wholly, a publish fails only its commit. That is rolled back and
     /// answered with a channel.close that carries the error, but the channel stays open.
     std::unique_ptr<amqp::AmqpError> error;
 };
 
-/// What a parked command or a parked close waits for.
+/// What a parked command waits for.
 enum class ParkReason : std::uint8_t {
     none,
-    turn,      // The current turn has no time left.
-    alarm,     // A resource alarm blocks the publish.
-    queue,     // The queue cannot deliver yet, or its messages are being read from the store.
-    leader,    // The shard has no reachable leader.
-    proposal,  // The connection's changes of the topology are not committed yet.
-    access,    // A login backend has not decided on a permission yet.
-    order,     // An ack waits for an earlier publish of another channel.
+    turn,         // The current turn has no time left.
+    alarm,        // A resource alarm blocks the publish.
+    queue,        // The queue cannot deliver yet, or its messages are being read from the store.
+    leader,       // The shard has no reachable leader.
+    definitions,  // The cluster is changing a queue or an exchange that the command names.
+    access,       // A login backend has not decided on a permission yet.
+    order,        // An ack waits for an earlier publish of another channel.
+    acks,         // The channel's earlier acks wait for publishes to be stored.
+};
+
+/// A connection's last persistent publish to one log.
+struct LoggedPublish {
+    /// This is a shard, or a node for the journal of its unreplicated queues.
+    cluster::NodeId log;
+    /// It is the publish's mark in a shard, its number in the stream to another node, or the ticket
+    /// of this node's commit.
+    std::uint64_t number = 0;
+};
+
+/// An ack that waits until other logs have stored the publishes before it.
+struct HeldAck {
+    /// It is empty for the acks of a tx.commit.
+    std::optional<Settle> command;
+    std::vector<LoggedPublish> awaited;
+    /// One of those publishes has failed.
+    bool is_void = false;
 };
 
 /// Why a connection is not read. Each reason is one bit of SessionState::throttle_reasons.
@@ -81,6 +101,7 @@ enum class ThrottleReason : std::uint8_t {
     turn = 4,     // Commands of the connection wait for a later turn.
     pacing = 8,   // The connection publishes faster than fast consumers acknowledge.
     access = 16,  // Many commands of the connection wait for a login backend.
+    lease = 32,   // The node has no lease.
 };
 
 /// Says who has ended a channel or a connection, which decides whether a delivery has failed.
@@ -144,23 +165,15 @@ struct ChannelState {
 
     /// An answer is held back (a commit, a read): what comes after it waits, in order.
     bool waiting = false;
-    /// The channel waits for a change of definitions. Only its result or a close ends that wait.
+    /// The channel waits for a change of definitions. Only its result ends that wait.
     bool awaits_proposal = false;
-    /// Only the channel of a closing connection in a cluster has one.
-    std::unique_ptr<ChangePipeline> pipeline;
     /// What the command at the front of `deferred` waits for (see Sessions::park).
     ParkReason parked = ParkReason::none;
-    /// Sessions::drop_guarded has searched `deferred`, to which a closing client adds nothing.
-    bool has_dropped_guarded = false;
-    /// Sessions::keep_only_publishes has done the same.
-    bool has_only_publishes = false;
     /// See OpenChannel::is_exempt.
     bool is_exempt = false;
-    /// A publish whose queue has no leader waits in PublishRetries instead of `deferred`.
-    bool leaves_publishes_to_retries = false;
     std::list<DeferredCommand> deferred;
-    /// This is the monotonic time of the last commit, change of definitions or forwarded reply.
-    Milliseconds advanced_at{0};
+    /// Publishes pass these acks, and all other commands wait for them. See Acks.
+    std::list<HeldAck> held_acks;
     /// Nobody serves a queue that the command at the front of what is deferred is about. It is given up then.
     std::optional<Milliseconds> server_awaited_until;
     /// ... or it is already, with all that waited behind it.
@@ -222,8 +235,8 @@ struct SessionState : Principal {
     std::vector<storage::QueueUid> exclusive_queues;
     /// In a cluster: the number of the last change that it has asked for.
     std::uint64_t last_proposal = 0;
-    /// This is the number of its last change in a ChangePipeline, until the close awaits that.
-    std::uint64_t last_pipelined = 0;
+    /// In a cluster, this has the logs that may still have to store a publish of the connection.
+    std::vector<LoggedPublish> unstored;
 
     /// Where it has shadows; null: nowhere so far.
     std::unique_ptr<RemoteSession> remote;
@@ -235,7 +248,7 @@ struct SessionState : Principal {
     bool is_dismissed = false;
     /// The lane lets the client publish with the user_id of another user.
     bool is_impersonator = false;
-    /// If set, a publish or an acknowledgement may be lost. The next close of a channel or of the
+    /// If set, a command was dropped or is in doubt. The next close of a channel or of the
     /// connection is answered with 320 and this string literal.
     const char* close_denial = nullptr;
     /// It has published while an alarm was on, and was told.
@@ -288,6 +301,17 @@ inline CommandOrder::Sender sender_of(const SessionState& session, ChannelId cha
 
 inline CommandOrder::Sender sender_of(const ChannelState& channel) {
     return sender_of(*channel.session, channel.id);
+}
+
+/// Makes the connection's later acks wait until the log has stored this publish.
+inline void note_unstored(ChannelState& channel, LoggedPublish publish) {
+    if (!sender_of(channel).is_ordered) return;
+    std::vector<LoggedPublish>& all = channel.session->unstored;
+    const auto known = std::ranges::find(all, publish.log, &LoggedPublish::log);
+    if (known == all.end())
+        all.push_back(publish);
+    else
+        *known = publish;
 }
 
 inline EndedBy who_ended(const ChannelState& channel) {

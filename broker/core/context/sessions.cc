@@ -3,7 +3,6 @@
 #include "broker/core/api/tables.h"
 #include "broker/core/context/access_waits.h"
 #include "broker/core/context/client_sizes.h"
-#include "broker/core/context/removals.h"
 #include "broker/core/context/session_events.h"
 
 #include <algorithm>
@@ -22,34 +21,29 @@ bool is_permitted_will(const LaneCommand& command) {
     return will && will->was_permitted;
 }
 
-/// The writes behind a dropped MQTT publish would retain it without a permission check, or store
-/// its packet ID, so that the client's next attempt would count as a duplicate.
-void drop_table_writes(ChannelState& channel) {
-    while (!channel.deferred.empty() &&
-           std::holds_alternative<WriteTable>(channel.deferred.front()))
-        channel.deferred.pop_front();
+bool takes_message(const LaneCommand& command) {
+    return method_as<amqp::BasicGet>(command) != nullptr;
 }
 
-/// A later command may need the result of a method, or rely on the condition of a deletion.
-bool may_have_dependents(const LaneCommand& command) {
-    return is_conditional_deletion(command) ||
-           (!method_as<amqp::QueueDelete>(command) && !method_as<amqp::QueuePurge>(command));
+/// Removes and returns the commands that belong to the next channel with the same number.
+std::list<DeferredCommand> take_successors(ChannelState& channel) {
+    const auto opens = [](const LaneCommand& one) {
+        return std::holds_alternative<OpenChannel>(one);
+    };
+    std::list<DeferredCommand>& all = channel.deferred;
+    std::list<DeferredCommand> later;
+    later.splice(later.end(), all, std::ranges::find_if(all, opens), all.end());
+    return later;
 }
 
-/// The commands behind a method that has lacked a permission or a majority may depend on it. A
-/// publish still runs, because its queue may exist, but it must not be confirmed.
-void drop_dependents(ChannelState& channel) {
-    bool keeps_publishes =
-        channel.session->protocol == kAmqpProtocol && channel.mode != ChannelMode::transaction;
-    for (auto at = channel.deferred.begin(); at != channel.deferred.end();) {
-        // The later publishes would otherwise be stored without their commit.
-        if (method_as<amqp::TxSelect>(*at)) keeps_publishes = false;
-        auto* const publish = publish_in(*at);
-        if (publish && keeps_publishes) publish->publish_seqno = 0;
-        const bool stays = publish ? is_for_will(*at) || keeps_publishes
-                                   : std::holds_alternative<CloseChannel>(*at);
-        at = stays ? std::next(at) : channel.deferred.erase(at);
-    }
+/// A client that has sent connection.close learns of no other error.
+void deny_close_for(Sessions& sessions, const ChannelState& channel, const LaneCommand& dropped) {
+    if (!channel.session->stats->awaits_close_ok || std::holds_alternative<CloseChannel>(dropped))
+        return;
+    const char* const reason = publish_in(dropped)                       ? kPublishesInDoubt
+                               : std::holds_alternative<Settle>(dropped) ? kAcksInDoubt
+                                                                         : kCommandsDropped;
+    sessions.deny_close(key_of(channel), reason);
 }
 
 /// Returns true if a tx.commit behind the channel's deferred commands would have a publish.
@@ -78,35 +72,6 @@ bool precedes_acks(const LaneCommand& command) {
 
 using amqp::AmqpError;
 using amqp::ReplyCode;
-
-bool awaits_only_close(const SessionState& session) {
-    return session.leaving_since && session.stats->awaits_close_ok && !session.closing;
-}
-
-void drop_acks_and_commits(ChannelState& channel) {
-    std::erase_if(channel.deferred, [](const LaneCommand& command) {
-        return method_as<amqp::TxCommit>(command) || std::holds_alternative<Settle>(command);
-    });
-}
-
-bool drop_acks(ChannelState& channel) {
-    channel.transaction.settles.clear();
-    return 0 < std::erase_if(channel.deferred, [](const LaneCommand& command) {
-               return std::holds_alternative<Settle>(command);
-           });
-}
-
-void deny_close_for_deferred(Sessions& sessions, const ChannelState& channel) {
-    if (!channel.session->stats->awaits_close_ok) return;
-    for (const LaneCommand& command : channel.deferred) {
-        const bool commits =
-            !channel.transaction.publishes.empty() && method_as<amqp::TxCommit>(command);
-        if (commits || publish_in(command))
-            sessions.deny_close(key_of(channel), kPublishesInDoubt);
-        else if (std::holds_alternative<Settle>(command))
-            sessions.deny_close(key_of(channel), kAcksInDoubt);
-    }
-}
 
 Sessions::Sessions(CoreContext& core, std::size_t lanes, SessionListener& listener)
     : core_(core), listener_(listener), sessions_(lanes + 1) {
@@ -141,23 +106,26 @@ ChannelState* Sessions::find_channel(const ChannelKey& key) {
     return channel && channel->incarnation == key.incarnation ? channel : nullptr;
 }
 
-/// The lane regards the number as free, but the core has not finished the close, which waits behind
-/// a reply or for the disk.
-void Sessions::retire_channel(SessionState& session, ChannelId id) {
-    ChannelState* channel = session.channel(id);
-    while (channel && !channel->deferred.empty() && !session.closing) {
-        if (channel->parked == ParkReason::order) drop_acks_and_commits(*channel);
-        drain_deferred(session, id);
-        channel = session.channel(id);
-    }
-    if (!channel) return;
-    listener_.on_channel_ended(*channel);
+std::list<DeferredCommand> Sessions::retire_channel(ChannelState& channel) {
+    SessionState& session = *channel.session;
+    listener_.on_channel_ended(channel);
     session.last_channel = nullptr;
     // The close still waits for the disk. Its reply must precede everything about the next channel
     // with that number.
-    session.answered_closes.insert(channel->incarnation);
-    core_.effects(session.lane).push_back(ChannelClosed{session.id, id});
-    failed_channels_.push_back(session.channels.extract(id));
+    session.answered_closes.insert(channel.incarnation);
+    core_.effects(session.lane).push_back(ChannelClosed{session.id, channel.id});
+    failed_channels_.push_back(session.channels.extract(channel.id));
+    return std::exchange(channel.deferred, {});
+}
+
+void Sessions::reopen(const ChannelKey& closed, std::list<DeferredCommand> commands) {
+    if (commands.empty()) return;
+    listener_.perform(closed.lane, commands.front());
+    commands.pop_front();
+    ChannelState* const channel = addressed(closed.lane, closed.session, closed.channel);
+    if (!channel) return;
+    channel->deferred.splice(channel->deferred.end(), commands);
+    run_deferred(*channel);
 }
 
 void Sessions::finish_channel(const ChannelKey& key) {
@@ -169,115 +137,20 @@ void Sessions::finish_channel(const ChannelKey& key) {
     ChannelState* const channel = find_channel(key);
     if (!channel) return;
     SessionState& session = *channel->session;
+    std::list<DeferredCommand> later = take_successors(*channel);
     session.last_channel = nullptr;
     session.channels.erase(key.channel);
-}
-
-void Sessions::drain_deferred(SessionState& session) {
-    std::vector<ChannelId> ids;
-    ids.reserve(session.channels.size());
-    for (const auto& [id, channel] : session.channels) ids.push_back(id);
-    for (const ChannelId id : ids) drain_deferred(session, id);
-    while (const auto key = order_.take_released(session.number))
-        drain_deferred(session, key->channel);
-}
-
-/// Runs the commands that precede a close, even if the channel is waiting for a reply. It stops
-/// at a proposal that the channel has to await, because the other commands may depend on it, and
-/// at an ack that waits for another channel.
-void Sessions::drain_deferred(SessionState& session, ChannelId id) {
-    at_once([&] {
-        bool has_dropped_publish = false;
-        for (ChannelState* channel = session.channel(id);
-             channel && !channel->deferred.empty() && !session.closing;
-             channel = session.channel(id)) {
-            if (channel->remote && channel->remote->awaits_guard()) drop_guarded(*channel);
-            if (channel->remote && channel->remote->asked)
-                channel->remote->has_skipped_reply = true;
-            const std::size_t before = channel->deferred.size();
-            const std::uint64_t proposal = session.last_proposal;
-            channel->awaits_proposal = false;
-            resume(*channel);
-            channel = session.channel(id);
-            if (channel && session.last_proposal != proposal) {
-                // The reply to an earlier method must not count as that of a later one.
-                if (channel->remote) channel->remote->asked = nullptr;
-                return;
-            }
-            if (channel && channel->parked == ParkReason::order) return;
-            if (!channel || channel->deferred.size() < before || before == 0) continue;
-            if (pass_leader_wait(*channel)) continue;
-            // A command that would wait again, such as a basic.get, is dropped.
-            const LaneCommand& dropped = channel->deferred.front();
-            const bool is_publish = publish_in(dropped) != nullptr;
-            const bool is_unchecked = channel->parked == ParkReason::access &&
-                                      std::holds_alternative<Perform>(dropped) &&
-                                      !method_as<amqp::BasicGet>(dropped);
-            const bool has_dependents = is_unchecked && may_have_dependents(dropped);
-            const bool is_commit = session.stats->awaits_close_ok &&
-                                   !channel->transaction.publishes.empty() &&
-                                   method_as<amqp::TxCommit>(dropped);
-            if (is_publish || is_unchecked || is_commit)
-                deny_close(key_of(*channel), kPublishesInDoubt);
-            if (is_for_will(dropped)) session.close_denial = SessionClosed::kWillDropped;
-            if (method_as<amqp::QueueDelete>(dropped)) deny_close(key_of(*channel), kNotDeleted);
-            if (method_as<amqp::QueuePurge>(dropped)) deny_close(key_of(*channel), kNotPurged);
-            const bool is_guard = is_conditional_deletion(dropped);
-            channel->deferred.pop_front();
-            if (is_guard) drop_guarded(*channel);
-            if (has_dependents) drop_dependents(*channel);
-            if (is_publish) drop_table_writes(*channel);
-            if (is_publish && !std::exchange(has_dropped_publish, true))
-                drop_acks_and_commits(*channel);
-            channel->parked = ParkReason::none;
-        }
-    });
-}
-
-bool Sessions::pass_leader_wait(ChannelState& channel) {
-    if (!channel.pipeline || channel.parked != ParkReason::leader || core_.stopping ||
-        !publish_in(channel.deferred.front()))
-        return false;
-    if (std::exchange(channel.leaves_publishes_to_retries, true)) return false;
-    // The publish can still time out, and its job must stay in that case.
-    if (drop_acks(channel)) deny_close(key_of(channel), kAcksInDoubt);
-    return true;
-}
-
-void Sessions::drop_guarded(ChannelState& channel) {
-    // A client that has exited could not learn that its clean-up is incomplete.
-    if (!channel.session->stats->awaits_close_ok) return;
-    // A search for each deletion of a long script would stall the node.
-    if (std::exchange(channel.has_dropped_guarded, true)) return;
-    const auto needs_guard = [](const LaneCommand& command) {
-        const auto* const deletion = method_as<amqp::QueueDelete>(command);
-        return deletion ? !deletion->if_empty : may_remove_messages(command);
-    };
-    if (std::erase_if(channel.deferred, needs_guard) > 0) deny_close(key_of(channel), kNotDeleted);
-}
-
-void Sessions::drop_removals(ChannelState& channel) {
-    if (std::erase_if(channel.deferred, may_remove_messages) > 0)
-        deny_close(key_of(channel), kNotDeleted);
-}
-
-bool Sessions::keep_only_publishes(ChannelState& channel) {
-    if (channel.session->protocol != kAmqpProtocol || !channel.session->leaving_since) return false;
-    // A search for each overdue change of a long script would stall the node.
-    if (!std::exchange(channel.has_only_publishes, true)) {
-        deny_close_for_deferred(*this, channel);
-        drop_dependents(channel);
-    }
-    return std::ranges::any_of(channel.deferred, [](const LaneCommand& command) {
-        return publish_in(command) != nullptr;
-    });
+    reopen(key, std::move(later));
 }
 
 void Sessions::forget_session(const ChannelKey& key) {
     std::unique_ptr<SessionState>& session = sessions_[key.lane][key.session.slot];
-    for (const auto& [id, channel] : session->channels) deny_close_for_deferred(*this, *channel);
+    for (const auto& [id, channel] : session->channels)
+        for (const LaneCommand& command : channel->deferred)
+            deny_close_for(*this, *channel, command);
     leave(*session);
     order_.forget(session->number);
+    closes_.erase(session->number);
     core_.effects(key.lane).push_back(SessionClosed{key.session, session->close_denial});
     session.reset();
 }
@@ -285,11 +158,9 @@ void Sessions::forget_session(const ChannelKey& key) {
 void Sessions::fail_channel(ChannelState& channel, AmqpError error) {
     SessionState& session = *channel.session;
     const ChannelId id = channel.id;
-    // The publish may have lost its permission or its exchange while the close waited.
-    if (channel.pipeline && session.leaving_since &&
-        error.class_id == amqp::BasicPublish::kClassId &&
-        error.method_id == amqp::BasicPublish::kMethodId)
-        deny_close(key_of(channel), kPublishesInDoubt);
+    std::list<DeferredCommand> later = take_successors(channel);
+    const bool is_publish_error = error.class_id == amqp::BasicPublish::kClassId &&
+                                  error.method_id == amqp::BasicPublish::kMethodId;
     const auto is_publish = [](const DeferredCommand& one) { return one.place.is_publish(); };
     if (!channel.transaction.publishes.empty() || std::ranges::any_of(channel.deferred, is_publish))
         order_.begin_loss(sender_of(session, id));
@@ -301,14 +172,17 @@ void Sessions::fail_channel(ChannelState& channel, AmqpError error) {
     failed_channels_.push_back(session.channels.extract(id));
     channel.waiting = true;
     core_.effects(session.lane).push_back(ChannelFailed{session.id, id, std::move(error)});
-    if (!is_draining() && !session.closing) keep_will(channel);
-    deny_close_for_deferred(*this, channel);
+    if (!session.closing) keep_will(channel);
     // The lane expects a reply to each close.
     for (const LaneCommand& command : std::exchange(channel.deferred, {})) {
+        deny_close_for(*this, channel, command);
         if (is_permitted_will(command)) session.close_denial = SessionClosed::kWillDropped;
         if (!std::holds_alternative<CloseChannel>(command)) continue;
         core_.effects(session.lane).push_back(ChannelClosed{session.id, id});
     }
+    if (session.leaving_since && session.stats->awaits_close_ok)
+        deny_close(key_of(channel), is_publish_error ? kPublishesInDoubt : kCommandsDropped);
+    reopen(key_of(channel), std::move(later));
 }
 
 void Sessions::keep_will(ChannelState& failed) {
@@ -342,7 +216,6 @@ void Sessions::run_deferred(ChannelState& channel) {
     for (;;) {
         ChannelState* const still = find_channel(key);
         if (!still || still->waiting || still->deferred.empty()) break;
-        if (still->pipeline && listener_.wait_for_pipeline(*still)) break;
         DeferredCommand command = std::move(still->deferred.front());
         still->deferred.pop_front();
         order_.run(command.place, [&] { listener_.perform(key.lane, command); });
@@ -362,8 +235,8 @@ void Sessions::resume_ordered() {
 }
 
 void Sessions::resume(ChannelState& channel) {
-    // A close has run past an earlier wait, whose end must not release the later commands.
-    if (channel.awaits_proposal) return;
+    // The wait of a command that has been dropped must not end that of a later one.
+    if (channel.awaits_proposal || (channel.remote && channel.remote->asked)) return;
     channel.waiting = false;
     channel.parked = ParkReason::none;
     run_deferred(channel);
@@ -382,14 +255,14 @@ void Sessions::force_close(SessionState& session, Bytes reason) {
     dismiss(session, {ReplyCode::connection_forced, std::move(reason), 0, 0, true});
 }
 
-void Sessions::close_for_operator(SessionState& session, Bytes reason) {
-    // Half of such a script would delete a queue without declaring it again, for example.
-    for (const auto& [id, channel] : session.channels)
-        if (channel->pipeline) return;
-    bool has_publishes = false;
-    for (const auto& [id, channel] : session.channels)
-        has_publishes |= keep_only_publishes(*channel);
-    if (!has_publishes) force_close(session, std::move(reason));
+void Sessions::cut_off(SessionState& session, const char* reason) {
+    if (session.closing) return;
+    if (session.traits.has_will)
+        session.close_denial = SessionClosed::kWillDropped;
+    else if (!session.internal)
+        session.close_denial = reason;
+    force_close(session, reason);
+    session.closing = true;
 }
 
 void Sessions::deny_close(const ChannelKey& key, const char* reason) {
@@ -403,7 +276,10 @@ void Sessions::fail_unconfirmed(const ChannelKey& key) {
     // The client's own connection.close may be on its way.
     deny_close(key, kPublishesInDoubt);
     SessionState* const session = find(key.lane, key.session);
-    if (session && !session->internal) force_close(*session, kPublishesInDoubt);
+    if (!session || session->internal) return;
+    // A session with a will still runs commands.
+    order_.begin_loss(sender_of(*session, key.channel));
+    force_close(*session, kPublishesInDoubt);
 }
 
 void Sessions::park(ChannelState& channel, LaneCommand command, ParkReason reason) {
@@ -420,6 +296,23 @@ void Sessions::park(ChannelState& channel, LaneCommand command, ParkReason reaso
 void Sessions::wait_for_queue(ChannelState& channel, Queue& queue, LaneCommand command) {
     park(channel, std::move(command), ParkReason::queue);
     queue.waiting_gets.push_back(key_of(channel));
+}
+
+void Sessions::wait_for_definitions(ChannelState& channel, LaneCommand command) {
+    park(channel, std::move(command), ParkReason::definitions);
+    core_.awaiting_definitions.push_back(key_of(channel));
+}
+
+void Sessions::drop_deferred(SessionState& session, bool (*is_dropped)(const LaneCommand&)) {
+    std::vector<ChannelKey> unparked;
+    for (const auto& [id, channel] : session.channels) {
+        if (channel->deferred.empty()) continue;
+        if (channel->parked != ParkReason::none && is_dropped(channel->deferred.front()))
+            unparked.push_back(key_of(*channel));
+        std::erase_if(channel->deferred, is_dropped);
+    }
+    for (const ChannelKey& key : unparked)
+        if (ChannelState* const channel = find_channel(key)) resume(*channel);
 }
 
 void Sessions::await_turn(SessionState& session) {
@@ -453,57 +346,84 @@ void Sessions::resume_yielded(SessionState& session) {
     }
     session.waits_for_turn = false;
     listener_.on_yield(session, false);
-    if (auto close = closes_.extract({ParkReason::turn, session.number}))
-        perform(key.lane, std::move(close.mapped().command));
+    if (auto close = yielded_closes_.extract(session.number))
+        perform(key.lane, std::move(close.mapped()));
 }
 
-void Sessions::park_close(SessionState& session, CloseSession command, ParkReason reason) {
-    closes_[{reason, session.number}] = {
-        session.lane, std::move(command), core_.now.monotonic, session.last_proposal};
-    if (reason == ParkReason::turn) return await_turn(session);
+bool Sessions::is_busy(const SessionState& session) const {
+    const auto has_work = [](const auto& one) {
+        return one.second->waiting || !one.second->held_acks.empty();
+    };
+    if (session.closing) return false;
+    // The first of these commands is the OpenVhost itself.
+    if (session.access && session.access->before_vhost.size() > 1) return !core_.stopping;
+    return std::ranges::any_of(session.channels, has_work);
+}
+
+void Sessions::yield_close(SessionState& session, CloseSession command) {
+    yielded_closes_[session.number] = std::move(command);
+    await_turn(session);
+}
+
+void Sessions::park_close(SessionState& session, CloseSession command) {
+    closes_[session.number] = {session.lane, std::move(command)};
+    if (session.leaving_since) return;
+    session.leaving_since = core_.now.monotonic;
     // The client is leaving, so a delivery without acknowledgement would be lost.
     constexpr std::uint64_t kMoreThanAnyWindow = std::uint64_t{1} << 40;
     session.delivery_credit.take(kMoreThanAnyWindow);
-    if (!session.leaving_since) session.leaving_since = core_.now.monotonic;
     listener_.on_client_gone(session);
+    drop_deferred(session, takes_message);
 }
 
-bool Sessions::begin_close_check() {
-    constexpr std::int64_t kClosesPerMillisecond = 64;
-    skipped_close_check_.reset();
-    if (core_.now.monotonic < next_close_check_ && !core_.stopping) {
-        skipped_close_check_ = next_close_check_;
-        return false;
+void Sessions::fail_blocked(SessionState& session) {
+    // A stop waits only for what ends by itself within moments.
+    const auto is_blocked = [this](const ChannelState& channel) {
+        const ParkReason reason = channel.parked;
+        return reason == ParkReason::alarm ||
+               (core_.stopping && reason != ParkReason::none && reason != ParkReason::turn &&
+                reason != ParkReason::order && reason != ParkReason::acks);
+    };
+    std::vector<ChannelKey> blocked;
+    for (const auto& [id, channel] : session.channels)
+        if (is_blocked(*channel)) blocked.push_back(key_of(*channel));
+    for (const ChannelKey& key : blocked) {
+        // A will needs no login backend during a stop.
+        if (ChannelState* const channel = find_channel(key)) resume(*channel);
+        ChannelState* const channel = find_channel(key);
+        if (!channel || !is_blocked(*channel)) continue;
+        const LaneCommand& dropped = channel->deferred.front();
+        if (is_for_will(dropped)) session.close_denial = SessionClosed::kWillDropped;
+        deny_close(key, publish_in(dropped) ? kPublishesInDoubt : kCommandsDropped);
+        channel->deferred.pop_front();
+        fail_channel(*channel, {ReplyCode::resource_error, "the connection has ended"});
     }
+}
+
+void Sessions::resume_closes(std::uint64_t answered) {
+    // A check visits all closes, so the pause after it grows with their number.
+    constexpr std::int64_t kClosesPerMillisecond = 64;
+    has_skipped_close_check_ = core_.now.monotonic < next_close_check_;
+    if (has_skipped_close_check_) return;
     next_close_check_ =
         core_.now.monotonic + Milliseconds{std::ssize(closes_) / kClosesPerMillisecond};
-    return true;
-}
-
-void Sessions::resume_closes(ParkReason reason, const std::function<bool(ParkedClose&)>& is_due) {
-    // A close may park itself again or resume others, so each step searches anew.
-    for (std::uint64_t number = 0;; ++number) {
-        const auto next = closes_.lower_bound({reason, number});
-        if (next == closes_.end() || next->first.first != reason) return;
-        number = next->first.second;
-        if (is_due && !is_due(next->second)) continue;
-        ParkedClose close = std::move(closes_.extract(next).mapped());
-        SessionState* const session = find(close.lane, close.command.session);
-        if (!session) continue;
-        // The close does not wait for the same proposal again after a timeout.
-        if (reason == ParkReason::proposal && session->last_proposal == close.proposal)
-            session->last_proposal = 0;
-        perform(close.lane, std::move(close.command));
+    // A close may park itself again, so each step searches anew.
+    for (auto next = closes_.begin(); next != closes_.end();) {
+        const std::uint64_t number = next->first;
+        SessionState& session = *find(next->second.lane, next->second.command.session);
+        if (!session.closing) fail_blocked(session);
+        if (!is_busy(session) && session.last_proposal <= answered) {
+            ParkedClose close = std::move(closes_.extract(number).mapped());
+            perform(close.lane, std::move(close.command));
+        }
+        next = closes_.upper_bound(number);
     }
 }
 
-std::optional<Milliseconds> Sessions::oldest_close(ParkReason reason) const {
-    std::optional<Milliseconds> oldest;
-    for (auto at = closes_.lower_bound({reason, 0});
-         at != closes_.end() && at->first.first == reason;
-         ++at)
-        oldest = std::min(oldest.value_or(at->second.since), at->second.since);
-    return oldest;
+std::optional<Milliseconds> Sessions::next_close_check() const {
+    constexpr Milliseconds kCloseCheckInterval{50};
+    if (closes_.empty()) return std::nullopt;
+    return has_skipped_close_check_ ? next_close_check_ : core_.now.monotonic + kCloseCheckInterval;
 }
 
 void Sessions::join(SessionState& session, VirtualHost& vhost) {

@@ -3,6 +3,10 @@
 // A channel that waits for a reply, or whose command is parked, defers all later commands. A turn
 // has time for a limited amount of work. A command that does not fit yields: it is parked, its
 // connection is not read, and the connections that have yielded resume in rotation.
+//
+// A connection's close waits for all its channels, whether or not the client awaits close-ok. The
+// client gets no more deliveries meanwhile. A command that fails or meets an alarm is dropped with
+// the rest of its channel, and the close is then answered with an error.
 #pragma once
 
 #include "broker/core/context/core_context.h"
@@ -18,23 +22,7 @@ namespace lvt::broker {
 // These are the reasons for Sessions::deny_close.
 inline constexpr const char* kPublishesInDoubt = "published messages may not have been stored";
 inline constexpr const char* kAcksInDoubt = "acknowledged messages may be delivered again";
-inline constexpr const char* kNotDeleted = "a queue was not deleted";
-inline constexpr const char* kNotPurged = "a queue may not have been purged";
-inline constexpr const char* kRemovalInDoubt = "a purge or deletion may have run too late";
-
-/// Returns true if the client awaits only close-ok. It would miss the error of a method with
-/// no-wait, so the publishes and acks behind that method must still run.
-bool awaits_only_close(const SessionState& session);
-/// Drops the deferred acks and commits, which would remove a job whose result may be lost.
-void drop_acks_and_commits(ChannelState& channel);
-/// Drops only the acks, because the commits also store publishes. Returns true if one was deferred.
-bool drop_acks(ChannelState& channel);
-
-class Sessions;
-
-/// Denies the close if the channel's deferred commands are dropped, because a client that has sent
-/// connection.close does not learn of the error.
-void deny_close_for_deferred(Sessions& sessions, const ChannelState& channel);
+inline constexpr const char* kCommandsDropped = "a command has failed or was dropped";
 
 class SessionListener {
 public:
@@ -47,26 +35,9 @@ public:
     virtual void on_yield(SessionState& session, bool waits) = 0;
     /// The client has left, but its close has to wait.
     virtual void on_client_gone(SessionState& session) = 0;
-    /// Returns true, and pauses the channel, if its next command depends on its ChangePipeline.
-    virtual bool wait_for_pipeline(ChannelState& channel) = 0;
 
 protected:
     ~SessionListener() = default;
-};
-
-/// Holds a connection.close that has to wait.
-struct ParkedClose {
-    LaneIndex lane = 0;
-    CloseSession command;
-    /// These were the monotonic time and SessionState::last_proposal when the close was parked.
-    Milliseconds since{0};
-    std::uint64_t proposal = 0;
-    /// LeaderWait has last searched the session's deferred commands at this time.
-    Milliseconds searched_at = since;
-    /// That search has found that the close must not wait any longer.
-    bool is_late = false;
-    /// A search has found at this time that the client awaits no close-ok.
-    std::optional<Milliseconds> exited_at{};
 };
 
 class Sessions {
@@ -118,8 +89,9 @@ public:
     /// Adds the connection to the virtual host, until leave() is called.
     void join(SessionState& session, VirtualHost& vhost);
     void leave(SessionState& session);
-    /// Frees the channel number for another channel.
-    void retire_channel(SessionState& session, ChannelId id);
+    /// Frees the number of a closed channel. Returns the commands for the next one with that
+    /// number.
+    std::list<DeferredCommand> retire_channel(ChannelState& channel);
     /// These reply to the close of a channel and of a connection.
     void finish_channel(const ChannelKey& key);
     void forget_session(const ChannelKey& key);
@@ -131,9 +103,8 @@ public:
     void dismiss(SessionState& session, amqp::AmqpError error);
     /// Dismisses the connection with 320 CONNECTION_FORCED and this reason.
     void force_close(SessionState& session, Bytes reason);
-    /// Does the same, unless the client's own close waits with a ChangePipeline, which then runs to
-    /// its end. Of any other waiting close, the publishes still run.
-    void close_for_operator(SessionState& session, Bytes reason);
+    /// Does the same, but drops all its commands, including its will.
+    void cut_off(SessionState& session, const char* reason);
     /// Records that the channel's connection must not get another close-ok. `reason` is a literal.
     /// A connection that imports messages ends at once.
     void deny_close(const ChannelKey& key, const char* reason);
@@ -168,59 +139,40 @@ public:
     template <class Command>
     bool deferred(ChannelState& channel, Command& command);
     void run_deferred(ChannelState& channel);
-    /// Runs the commands that precede the connection's close, and drops those that would wait.
-    void drain_deferred(SessionState& session);
-    /// Drops the removals behind a conditional deletion whose result a close does not wait for.
-    /// A deletion with if-empty stays, because it guards itself.
-    void drop_guarded(ChannelState& channel);
-    /// Drops the removals behind a guard whose node was lost, and denies the close if it had any.
-    void drop_removals(ChannelState& channel);
-    /// Cuts the script of an AMQP client whose close waits down to its publishes, because their job
-    /// may have been acknowledged on another channel. Returns true if a publish is left.
-    bool keep_only_publishes(ChannelState& channel);
+    /// Drops the deferred commands for which `is_dropped` returns true.
+    void drop_deferred(SessionState& session, bool (*is_dropped)(const LaneCommand&));
     /// Pauses the channel. resume() runs the command again, ahead of the deferred ones.
     void park(ChannelState& channel, LaneCommand command, ParkReason reason);
     /// Parks the command until the queue can deliver, or has read messages from the store.
     void wait_for_queue(ChannelState& channel, Queue& queue, LaneCommand command);
-    /// Parks the command for a later turn. Returns false, and leaves it alone, while draining.
-    template <class Command>
-    bool yield(ChannelState& channel, Command& command) {
-        if (!draining_) park(channel, std::move(command), ParkReason::turn);
-        return !draining_;
+    /// Parks the command until the cluster's definitions have changed or are settled.
+    void wait_for_definitions(ChannelState& channel, LaneCommand command);
+    /// Parks the command for a later turn.
+    void yield(ChannelState& channel, LaneCommand command) {
+        park(channel, std::move(command), ParkReason::turn);
     }
     bool has_yielded() const { return !yielded_.empty(); }
     /// Resumes the connections that wait for a turn, as far as this turn has time.
     void resume_yielded();
 
-    void park_close(SessionState& session, CloseSession command, ParkReason reason);
+    /// Returns true if a channel of the connection has yet to finish a command.
+    bool is_busy(const SessionState& session) const;
+    /// Runs the close again in a later turn.
+    void yield_close(SessionState& session, CloseSession command);
+    /// Stops the connection's deliveries, and parks its close until resume_closes() finds it due.
+    void park_close(SessionState& session, CloseSession command);
+    /// Runs the parked closes that need not wait any longer. Those of `answered` and lower
+    /// proposals have their answers.
+    void resume_closes(std::uint64_t answered);
     bool has_parked_closes() const { return !closes_.empty(); }
-    /// Returns true if the parked closes may be checked now. A check visits them all, so the pause
-    /// after it grows with their number.
-    bool begin_close_check();
-    /// Returns the end of that pause if a check has been skipped during it.
-    std::optional<Milliseconds> skipped_close_check() const { return skipped_close_check_; }
-    /// Runs the closes with this reason again, or only those for which `is_due` returns true.
-    void resume_closes(
-        ParkReason reason, const std::function<bool(ParkedClose&)>& is_due = nullptr);
-    /// Returns the time when the oldest close with this reason was parked.
-    std::optional<Milliseconds> oldest_close(ParkReason reason) const;
-
-    /// Returns true while a channel or its connection ends. Commands do not yield then.
-    bool is_draining() const { return draining_; }
-    /// Calls work(), during which is_draining() holds.
-    template <class Work>
-    void at_once(Work&& work) {
-        const bool outer = std::exchange(draining_, true);
-        work();
-        draining_ = outer;
-    }
+    std::optional<Milliseconds> next_close_check() const;
 
 private:
     void defer(ChannelState& channel, LaneCommand command);
-    void drain_deferred(SessionState& session, ChannelId id);
-    /// Returns true if the first command is a publish of a closing client that lacks a leader. It
-    /// then runs without that wait, which would delay the removals behind it and the close.
-    bool pass_leader_wait(ChannelState& channel);
+    /// Fails the channels of a leaving client whose wait may never end.
+    void fail_blocked(SessionState& session);
+    /// Runs commands that begin with the OpenChannel of a number that has just become free.
+    void reopen(const ChannelKey& closed, std::list<DeferredCommand> commands);
     /// Moves a will that waits in the channel to a new one, where its own permission decides.
     void keep_will(ChannelState& failed);
     template <class M>
@@ -242,11 +194,15 @@ private:
     ByLane sessions_;
     /// These sessions have channels that wait for a turn. Some may be closed by now.
     Ring<ChannelKey> yielded_;
-    /// The key is the reason and SessionState::number.
-    std::map<std::pair<ParkReason, std::uint64_t>, ParkedClose> closes_;
+    struct ParkedClose {
+        LaneIndex lane = 0;
+        CloseSession command;
+    };
+    /// The key of both is SessionState::number.
+    std::map<std::uint64_t, ParkedClose> closes_;
+    std::map<std::uint64_t, CloseSession> yielded_closes_;
     Milliseconds next_close_check_{0};
-    std::optional<Milliseconds> skipped_close_check_;
-    bool draining_ = false;
+    bool has_skipped_close_check_ = false;
 };
 
 template <class M>

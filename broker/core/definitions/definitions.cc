@@ -4,9 +4,9 @@
 #include "broker/core/api/tables.h"
 #include "broker/core/context/client_limits.h"
 #include "broker/core/context/sessions.h"
-#include "broker/core/definitions/cluster_restart.h"
 #include "broker/core/definitions/definition_check.h"
 #include "broker/core/definitions/definition_events.h"
+#include "broker/core/definitions/old_entries.h"
 #include "broker/core/definitions/proposals.h"
 #include "broker/core/definitions/session_expiry.h"
 #include "broker/core/delivery/consumers.h"
@@ -15,6 +15,7 @@
 #include "broker/core/topology/configured_rules.h"
 #include "broker/core/topology/delay_placement.h"
 #include "broker/core/topology/queue_arguments.h"
+#include "protocol/base/parse_number.h"
 
 namespace lvt::broker {
 namespace {
@@ -217,7 +218,7 @@ void Definitions::carry_out(ForgetNode& command) {
 }
 
 void Definitions::carry_out(BeginRun& command) {
-    for (DeleteExchange& one : ended_exchanges(core_.topology, command.alive)) carry_out(one);
+    for (DeleteExchange& one : ended_exchanges(core_.topology, command)) carry_out(one);
 }
 
 void Definitions::carry_out(DeleteBinding& command) {
@@ -253,12 +254,11 @@ void Definitions::drop_queue(QueueEntry& entry) {
     if (entry.here) {
         drop_consumers(*entry.here);
         ++core_.stats.queues_deleted;
-        // The delayed SQS messages of this queue will not arrive.
-        if (Exchange* const delaying = entry.vhost->find_exchange(delay_exchange(entry.name)))
-            delaying->forwarded_delays = {};
         waiting = forget(*entry.here);
     }
     if (entry.persistent) forget_parameters(entry.uid);
+    if (core_.closed_queues.erase(entry.uid) > 0)
+        change(DeleteGlobalParameter{closing_name(entry.uid)}, true);
     if (entry.owner) {
         // When a connection closes, its queues are deleted from the back of the list.
         auto& of_owner = entry.owner->exclusive_queues;
@@ -361,6 +361,7 @@ void Definitions::restore() {
             entry.vhost->name());
     });
     restore_queue_parameters();
+    for (const auto& [name, value] : core_.topology.global_parameters()) note_closing(name, value);
     // A crash may have come between an exchange and its delay queue.
     for (const auto& [vhost_name, vhost] : core_.topology.vhosts()) {
         for (const auto& [name, exchange] : vhost->exchanges())
@@ -368,9 +369,11 @@ void Definitions::restore() {
     }
 }
 
-void Definitions::cancel_deletion(QueueEntry& entry) {
-    entry.going = false;
-    if (entry.here) entry.here->stays_empty = false;
+void Definitions::note_closing(ByteView name, ByteView value) {
+    const std::optional<storage::QueueUid> queue = read_closing_name(name);
+    if (!queue || !core_.clustered()) return;
+    const std::uint64_t token = parse_number<std::uint64_t>(value).value_or(0);
+    core_.closed_queues[*queue] = {token, core_.now.monotonic};
 }
 
 void Definitions::carry_out(PutGlobalParameter& command) {
@@ -381,11 +384,13 @@ void Definitions::carry_out(PutGlobalParameter& command) {
         command.name = queue_parameter_name(of_queue->parameter, of_queue->queue);
     }
     change(command, true);
+    note_closing(command.name, command.value);
     if (of_queue) restore(*of_queue, command.value);
 }
 
 void Definitions::carry_out(DeleteGlobalParameter& command) {
     change(command, true);
+    if (const auto queue = read_closing_name(command.name)) core_.closed_queues.erase(*queue);
     const auto of_queue = read_queue_parameter_name(command.name);
     if (!of_queue || of_queue->parameter != QueueParameter::paused) return;
     if (Queue* const queue = core_.topology.find_queue(of_queue->queue)) set_paused(*queue, false);

@@ -38,8 +38,6 @@ public:
     void change(const MetadataCommand& command, bool durable);
 
     void drop_queue(QueueEntry& entry);
-    /// Puts a queue back into service, because the cluster has skipped its deletion.
-    void cancel_deletion(QueueEntry& entry);
     /// Starts the shard's queues, because this node has become its leader.
     void start_shard_queues(cluster::NodeId shard);
     /// Stops the shard's queues, because this node has lost its leadership.
@@ -92,6 +90,8 @@ private:
     void share_parameters(const QueueEntry& queue);
     void forget_parameters(storage::QueueUid queue);
     void restore_queue_parameters();
+    /// Records that a queue is closed, if the parameter says so.
+    void note_closing(ByteView name, ByteView value);
     void restore(const QueueParameterName& name, const Bytes& value);
     void set_paused(Queue& queue, bool paused);
     /// Creates the delay queue of a delayed exchange that has none.

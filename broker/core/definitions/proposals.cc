@@ -1,6 +1,5 @@
 #include "broker/core/definitions/proposals.h"
 
-#include "broker/core/definitions/deletion_fence.h"
 #include "broker/core/topology/definition_size.h"
 #include "broker/core/topology/delay_placement.h"
 #include "broker/core/topology/replicate_parameter.h"
@@ -36,6 +35,27 @@ FeatureLevel read_level(std::uint8_t format, ByteReader& in) {
 
 }  // namespace
 
+ByteView parameter_of(const Topology& topology, ByteView name) {
+    const auto found = topology.global_parameters().find(name);
+    return found == topology.global_parameters().end() ? ByteView() : found->second;
+}
+
+ChangeDefinitions expecting(ByteView name, ByteView value, MetadataCommand change) {
+    return {
+        {PutGlobalParameter{Bytes(name), Bytes(value)}, std::move(change)},
+        ChangeDefinitions::Require::expected};
+}
+
+void check_expectation(const Topology& topology, ChangeDefinitions& request) {
+    if (request.require != ChangeDefinitions::Require::expected) return;
+    request.require = ChangeDefinitions::Require::nothing;
+    std::vector<MetadataCommand>& commands = request.commands;
+    const auto* const expected =
+        commands.empty() ? nullptr : std::get_if<PutGlobalParameter>(&commands.front());
+    const bool is_met = expected && parameter_of(topology, expected->name) == expected->value;
+    commands.erase(commands.begin(), is_met ? std::next(commands.begin()) : commands.end());
+}
+
 Result<ChangeDefinitions> decode_proposal(ByteView bytes) {
     ByteReader in(bytes);
     const std::uint8_t format = in.u8();
@@ -43,7 +63,7 @@ Result<ChangeDefinitions> decode_proposal(ByteView bytes) {
     ChangeDefinitions out;
     out.require = static_cast<ChangeDefinitions::Require>(in.u8());
     if (!in.ok() || format == 0 || format > kProposalFormat || level > kFeatureLevel ||
-        out.require > ChangeDefinitions::Require::present)
+        out.require > ChangeDefinitions::Require::expected)
         return Error{
             ErrorKind::unsupported, fmt::format("metadata proposal of version {}", format)};
     LVT_TRY_ASSIGN(out.commands, read_commands(in, "metadata proposal"));
@@ -59,10 +79,13 @@ FeatureLevel level_of_proposal(ByteView bytes) {
 std::uint64_t Proposals::propose(const ChangeDefinitions& request, Proposal::Action action) {
     AddedSize added(core_.topology);
     std::uint64_t reserved = 0;
+    const bool can_fail = std::holds_alternative<Proposal::Client>(action) ||
+                          std::holds_alternative<Proposal::AnswerAdmin>(action);
     const auto submit = [&](Bytes bytes, Proposal::Action what) {
         core_.output.proposals.push_back({++last_number_, std::move(bytes)});
         pending_.push_back(
             {last_number_, core_.now.monotonic + kProposalTimeout, std::move(what), request.user});
+        pending_.back().can_fail = can_fail;
         const std::uint64_t before = std::exchange(reserved, added.bytes());
         core_.pinned.reserve_for_definitions(pending_.back().memory, reserved - before);
     };
@@ -86,8 +109,15 @@ std::uint64_t Proposals::propose(const ChangeDefinitions& request, Proposal::Act
         if (const auto delays = place_delay_queue(core_.topology, which, *exchange)) add(*delays);
     }
     submit(std::move(bytes), std::move(action));
-    pending_.back().fenced_queue = fenced_queue(request);
     return last_number_;
+}
+
+Proposal::Action Proposals::withdraw(Proposal& proposal) {
+    core_.output.proposals.push_back(
+        {proposal.number, begin_proposal(ChangeDefinitions::Require::nothing)});
+    proposal.can_fail = false;
+    proposal.memory.clear();
+    return std::exchange(proposal.action, Proposal::Nothing{});
 }
 
 Proposal Proposals::take_first() {

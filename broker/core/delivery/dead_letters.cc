@@ -43,16 +43,6 @@ void split_off_other_logs(Route& route, const QueueEntry& from) {
     });
 }
 
-/// Returns true if a queue that this node is deleting as empty would lose a message, which an
-/// alternate exchange may get after the deletion, or the queue itself if a failover cancels that.
-bool awaits_deletion(const Route& route) {
-    const auto loses = [&](const QueueEntry* queue) {
-        return contents_of(*queue).stays_empty && (route.has_alternate || queue->replicated);
-    };
-    return std::ranges::any_of(route.elsewhere, loses) ||
-           std::ranges::any_of(route.queues, [&](const Queue* one) { return loses(&one->entry); });
-}
-
 RemoteMoves remote_copies(const Route& route, const MessagePtr& message) {
     RemoteMoves moves;
     for (const QueueEntry* const target : route.elsewhere) {
@@ -101,7 +91,8 @@ void DeadLetters::leave_out_targets(
         if (here == &queue) return false;
         const bool is_behind_others = target.uid != death.awaited && queue.pending_dead_letters &&
                                       queue.pending_dead_letters->awaits(target.uid);
-        if (!is_behind_others && !(here && enqueuer_.rejects_copy(*here, *copy.message)))
+        if (!is_behind_others && !core_.is_closed(target) &&
+            !(here && enqueuer_.lacks_room(*here, *copy.message)))
             return false;
         misses = true;
         if (may_ever_fit(target, *copy.message) &&
@@ -214,7 +205,7 @@ void DeadLetters::try_again(Queue& queue) {
         Copy copy = queue.delayed ? due_message(queue, message)
                                   : dead_letter(queue, message, death->reason);
         const bool lacks_space = !has_space(copy);
-        if (lacks_space || awaits_deletion(copy.route) ||
+        if (lacks_space || core_.is_any_closed(copy.route) ||
             core_.commits.unsynced_bytes() > 2 * core_.options.unsynced_bytes_max) {
             const bool is_in_line = death->awaited != storage::QueueUid() || !lacks_space;
             death->rejected_by = is_in_line ? death->awaited : PendingDeadLetters::kDisk;
@@ -339,7 +330,7 @@ void DeadLetters::add_rejected(const Enqueued& enqueued) {
 
 bool DeadLetters::release_delayed(Queue& queue, const QueuedMessage& entry) {
     Copy copy = due_message(queue, *entry.message);
-    if (awaits_deletion(copy.route) || !has_space(copy)) return false;
+    if (core_.is_any_closed(copy.route) || !has_space(copy)) return false;
     send_or_hold(queue, {entry}, std::move(copy));
     return true;
 }

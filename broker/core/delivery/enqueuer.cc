@@ -6,9 +6,9 @@ namespace lvt::broker {
 
 Enqueued Enqueuer::enqueue(
     std::span<Queue* const> queues, MessagePtr&& message, Origin origin, const Queue* exempt) {
-    if (queues.size() != 1 || queues.front()->refuses_when_full || queues.front()->stays_empty ||
-        queues.front()->stream || queues.front()->duplicates || message->hides_bcc() ||
-        core_.own_queues.is_full()) [[unlikely]]
+    if (queues.size() != 1 || queues.front()->refuses_when_full || queues.front()->stream ||
+        queues.front()->duplicates || message->hides_bcc() || core_.own_queues.is_full())
+        [[unlikely]]
         return enqueue_in_all(queues, std::move(message), origin, exempt);
     // Most messages go to one queue without a limit, which takes over the caller's reference.
     Queue& queue = *queues.front();
@@ -51,7 +51,6 @@ Enqueued Enqueuer::enqueue(
                 core_.commits.add_delivering(*queue, core_.now.monotonic);
         } else if (
             (screening.verdict == Screening::Verdict::no_memory && origin != Origin::broker) ||
-            (queue->stays_empty && origin == Origin::broker && queue != exempt) ||
             (queue != exempt && !core_.is_forecast_accepted && lacks_room(*queue, *message))) {
             result.rejected_by.push_back(queue);
         } else if (screening.key) {
@@ -61,8 +60,8 @@ Enqueued Enqueuer::enqueue(
     result.acceptance = mark.acceptance(result.rejected_by, queues.size());
     result.is_withheld = origin == Origin::mover && result.acceptance == Acceptance::refused;
     if (result.is_withheld) keys.clear();
-    const bool has_keeper = std::ranges::any_of(
-        queues, [&](const Queue* queue) { return !queue->stays_empty && result.is_in(queue); });
+    const bool has_keeper =
+        std::ranges::any_of(queues, [&](const Queue* queue) { return result.is_in(queue); });
     if (result.acceptance == Acceptance::taken && !has_keeper && !queues.empty())
         result.acceptance = Acceptance::passed_over;
     Placement placement(core_.commits);

@@ -71,11 +71,6 @@ inline bool needs_queue(const SessionState& session, const Route& route, const P
            session.traits.confirm_needs_route || needs_live_queue(*command.message);
 }
 
-/// Returns true if there are queues, and all of them are being deleted as empty.
-inline bool all_stay_empty(std::span<Queue* const> queues) {
-    return !queues.empty() && std::ranges::all_of(queues, &Queue::stays_empty);
-}
-
 class Enqueuer {
 public:
     Enqueuer(CoreContext& core, RefusingQueues& refusing) : core_(core), refusing_(refusing) {}
@@ -89,16 +84,13 @@ public:
     bool is_full(Queue& queue, const Message& message) {
         return queue.entry.settings.has_length_limit() && refusing_.refuses(queue, message);
     }
-    /// Returns true if the queue would reject a message of Origin::broker.
-    bool rejects_copy(Queue& queue, const Message& message) {
-        return queue.stays_empty || lacks_room(queue, message);
-    }
-
-private:
+    /// Returns true if the queue would reject the message.
     bool lacks_room(Queue& queue, const Message& message) {
         return core_.own_queues.rejects(queue) ||
                (queue.refuses_when_full && refusing_.refuses(queue, message));
     }
+
+private:
     Enqueued enqueue_in_all(
         std::span<Queue* const> queues, MessagePtr&& message, Origin origin, const Queue* exempt);
     void append(Queue& queue, MessagePtr&& message, Origin origin, Placement& placement);

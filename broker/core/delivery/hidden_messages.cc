@@ -23,29 +23,27 @@ bool has_prepared_messages(const Queue& queue, Milliseconds elapsed) {
     return queue.leased && queue.leased->count > count_in_flight(queue, elapsed);
 }
 
-bool has_delayed_messages(const CoreContext& core, const QueueEntry& queue) {
-    const Exchange* const exchange = queue.vhost->find_exchange(delay_exchange(queue.name));
-    if (!exchange || std::ranges::find(queue.bound_from, exchange) == queue.bound_from.end())
-        return false;
-    // All sends pass through the queue's leader, which is this node.
-    const ForwardedDelays& forwarded = exchange->forwarded_delays;
-    if (forwarded.any_waits(core.wall_ms())) return true;
-    const bool is_known = forwarded.is_complete(core.wall_ms(), core.leaders_changed_at);
-    return std::ranges::any_of(exchange->delay_queues, [&](const auto& delays) {
-        if (const Queue* const here = delays->here.get())
-            return here->order.ready() + here->delayed->size() + here->waiting() +
-                       here->in_transit >
-                   0;
-        return !is_known && delays->replica && delays->replica->count() > 0;
-    });
-}
-
 }  // namespace
+
+KnownDelays find_delayed_messages(const QueueEntry& queue) {
+    const Exchange* const exchange = queue.vhost->find_exchange(delay_exchange(queue.name));
+    if (!exchange || !std::ranges::contains(queue.bound_from, exchange)) return KnownDelays::none;
+    KnownDelays found = KnownDelays::none;
+    for (const auto& delays : exchange->delay_queues) {
+        const Queue* const here = delays->here.get();
+        if (!here)
+            found = KnownDelays::unknown;
+        else if (
+            here->order.ready() + here->delayed->size() + here->waiting() + here->in_transit > 0)
+            return KnownDelays::some;
+    }
+    return found;
+}
 
 bool has_hidden_messages(const CoreContext& core, const Queue& queue) {
     return queue.in_transit > 0 || (queue.held && queue.held->delayed_count() > 0) ||
            queue.waiting() > 0 || has_prepared_messages(queue, core.elapsed()) ||
-           has_delayed_messages(core, queue.entry);
+           find_delayed_messages(queue.entry) == KnownDelays::some;
 }
 
 bool holds_leases(const Queue& queue) {

@@ -3,12 +3,16 @@
 #pragma once
 
 #include "broker/core/context/core_context.h"
+#include "broker/core/peer/peer_item.h"
 
 namespace lvt::broker {
 
 /// Returns true if the queue has retries, waiting dead letters, messages on their way to another
 /// queue, messages that the SQS endpoint has prepared for later receives, or delayed SQS messages.
 bool has_hidden_messages(const CoreContext& core, const Queue& queue);
+
+/// Looks at the delay queues that this node runs.
+KnownDelays find_delayed_messages(const QueueEntry& queue);
 
 /// Returns true if the queue may hold messages that were in flight before a start or a failover. It
 /// does until they return, or the SQS endpoint takes them over.

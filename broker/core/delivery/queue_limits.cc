@@ -127,10 +127,6 @@ Route likely_targets(MessagePool& pool, const Queue& queue, const Message& messa
 
 }  // namespace
 
-bool awaits_late_consumers(const Queue& queue) {
-    return queue.entry.shard && queue.entry.shard->awaits_consumers && queue.order.ready() > 0;
-}
-
 bool must_delay_purge(const Queue& queue, Milliseconds now) {
     return awaits_claims(queue, now) || awaits_held(queue);
 }

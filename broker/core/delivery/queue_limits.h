@@ -15,9 +15,6 @@ namespace lvt::broker {
 /// Returns whether a new leader still counts messages that clients hold as ready. Until their
 /// claims are in, the queue must not drop, purge or count its messages. `now` is monotonic.
 bool awaits_claims(const Queue& queue, Milliseconds now);
-/// Returns whether a deletion as unused would take the messages of a consumer that a slow node has
-/// not yet attached to the new leader.
-bool awaits_late_consumers(const Queue& queue);
 /// Returns whether a purge would take messages that only look ready, because the queue awaits
 /// claims or has not read its retries and waiting dead letters since a start.
 bool must_delay_purge(const Queue& queue, Milliseconds now);

@@ -19,7 +19,7 @@ void ConsumerTakeover::attach(ChannelState& channel, Attach& command) {
     if (!queue) return;
     if (queue->stream) return Streams::restore_unacked(*consumer, *command.claims, core_.elapsed());
     const bool all_read = queue_limits_.reserve(*queue, command.claims->messages);
-    const bool waits = core_.now.monotonic < queue->claims_until && !sessions_.is_draining();
+    const bool waits = core_.now.monotonic < queue->claims_until;
     if (!all_read && waits) return sessions_.wait_for_queue(channel, *queue, std::move(command));
     restore_unacked(channel, *consumer, *command.claims);
     settle_again(channel, command);

@@ -2,7 +2,6 @@
 
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
-#include "broker/core/definitions/deletion_fence.h"
 #include "broker/core/definitions/proposals.h"
 #include "broker/core/methods/basic_methods.h"
 #include "broker/core/remote/ack_barriers.h"
@@ -27,8 +26,6 @@ namespace {
 
 /// Healthy nodes reply within milliseconds.
 constexpr Milliseconds kAttachTimeout{200};
-/// For this much longer, a node that has not replied keeps queues from being deleted as unused.
-constexpr Milliseconds kLateAttachTimeout{3000};
 
 }  // namespace
 
@@ -64,7 +61,6 @@ void ShardLeaders::begin_copies() {
 
 void ShardLeaders::change_leader(NodeId shard, NodeId node) {
     transactions_.finish_at_once();
-    core_.leaders_changed_at = core_.now.monotonic;
     RemoteNode* const before = leader_of(shard);
     // The publishes that the previous leader has not answered are retried at the next one.
     if (before) retries_.reclaim(*before, shard);
@@ -89,12 +85,12 @@ void ShardLeaders::change_leader(NodeId shard, NodeId node) {
     leader_wait_.wake();
 }
 
-void ShardLeaders::await_consumers(NodeId shard, cluster::Term term, NodeId deposed) {
-    Attaching attaching{term, {}, core_.now.monotonic + kAttachTimeout, deposed};
+void ShardLeaders::await_consumers(NodeId shard, cluster::Term term) {
+    Attaching attaching{term, {}, core_.now.monotonic + kAttachTimeout};
     for (const auto& [id, peer] : peers_.all())
         if (peer->up) attaching.awaited.insert(id);
     const bool waits = !attaching.awaited.empty();
-    core_.topology.note_attaching(shard, waits, waits);
+    core_.topology.note_attaching(shard, waits);
     if (waits) attaching_[shard] = std::move(attaching);
 }
 
@@ -108,15 +104,7 @@ void ShardLeaders::handle(const RemoteNode& peer, const PeerAttached& item) {
 void ShardLeaders::on_timer() {
     for (auto at = attaching_.begin(); at != attaching_.end();) {
         const auto one = at++;
-        if (one->second.until > core_.now.monotonic) continue;
-        one->second.awaited.erase(one->second.deposed);
-        if (core_.topology.shards().at(one->first).attaching && !one->second.awaited.empty()) {
-            one->second.until = core_.now.monotonic + kLateAttachTimeout;
-            core_.topology.note_attaching(one->first, false, true);
-            resume_queues(one->first);
-        } else {
-            end_attaching(one);
-        }
+        if (one->second.until <= core_.now.monotonic) end_attaching(one);
     }
 }
 
@@ -132,9 +120,8 @@ void ShardLeaders::check_invariants() const {
         // Only the shard's Raft leader runs its queues.
         ASSERT(place.server != core_.node.id || shards_.leading_term(shard));
         const auto found = attaching_.find(shard);
-        ASSERT(place.awaits_consumers == (found != attaching_.end()));
-        ASSERT(place.awaits_consumers || !place.attaching);
-        if (!place.awaits_consumers) continue;
+        ASSERT(place.attaching == (found != attaching_.end()));
+        if (!place.attaching) continue;
         ASSERT(!found->second.awaited.empty() && shards_.leading_term(shard) == found->second.term);
     }
 }
@@ -142,7 +129,7 @@ void ShardLeaders::check_invariants() const {
 void ShardLeaders::end_attaching(std::map<NodeId, Attaching>::iterator which) {
     const NodeId shard = which->first;
     attaching_.erase(which);
-    core_.topology.note_attaching(shard, false, false);
+    core_.topology.note_attaching(shard, false);
     resume_queues(shard);
 }
 
@@ -184,27 +171,18 @@ void ShardLeaders::lose(const RemoteNode& peer) {
     apply_leaders();
 }
 
-bool ShardLeaders::fence_earlier_leaders(NodeId shard, cluster::Term term) {
-    Fence& fence = fences_[shard];
-    if (fence.term != term) {
-        const ChangeDefinitions takeover = takeover_fence(shard, core_.node.id, term);
-        fence = {term, proposals_.propose(takeover, Proposal::Nothing{})};
-    }
-    return proposals_.is_applied(fence.proposal);
-}
-
 void ShardLeaders::on_shard_gained(NodeId shard, cluster::Term term) {
     ASSERT(shards_.leading_term(shard) == term);
     // This node was stalled, and another one leads by now. The Raft group will report that soon.
     if (leaders_[shard].term > term) return;
     core_.log.log(
         LogLevel::info, "cluster: this node leads the queues of shard {:016x}", shard.value());
-    const Leader before = std::exchange(leaders_[shard], {term, core_.node.id});
+    leaders_[shard] = {term, core_.node.id};
     // The shard's messages are in the journal, which this node has not needed to index so far.
     core_.output.store.push_back(FollowJournalRequest{});
     for (const auto& [id, peer] : peers_.all())
         broker::tell(*peer, PeerLeads{shard, term.value(), true});
-    await_consumers(shard, term, before.node);
+    await_consumers(shard, term);
     change_leader(shard, core_.node.id);
 }
 
@@ -215,7 +193,7 @@ void ShardLeaders::on_shard_lost(NodeId shard) {
         LogLevel::info, "cluster: this node has stopped leading shard {:016x}", shard.value());
     if (leaders_[shard].node == core_.node.id) leaders_[shard].node = {};
     attaching_.erase(shard);
-    core_.topology.note_attaching(shard, false, false);
+    core_.topology.note_attaching(shard, false);
     // Pending deliveries are sent first, while their seqs are still known.
     forwarded_sessions_.send_forwarded_effects();
     refuse_waiting();

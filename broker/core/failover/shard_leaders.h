@@ -72,7 +72,6 @@ public:
     /// Handles the end of the stream to a node.
     void lose(const RemoteNode& peer);
 
-    bool fence_earlier_leaders(cluster::NodeId shard, cluster::Term term) override;
     void on_shard_gained(cluster::NodeId shard, cluster::Term term) override;
     void on_shard_lost(cluster::NodeId shard) override;
     void on_handover() override { transactions_.finish_at_once(); }
@@ -94,18 +93,10 @@ private:
         /// The nodes that have not yet reported all unacknowledged messages of their clients.
         std::set<cluster::NodeId> awaited;
         Milliseconds until{0};
-        /// This is the previous leader, or 0 if it has resigned. It probably hangs.
-        cluster::NodeId deposed;
-    };
-
-    /// This node's latest takeover of a shard (see deletion_fence.h).
-    struct Fence {
-        cluster::Term term;
-        std::uint64_t proposal = 0;
     };
 
     void change_leader(cluster::NodeId shard, cluster::NodeId node);
-    void await_consumers(cluster::NodeId shard, cluster::Term term, cluster::NodeId deposed);
+    void await_consumers(cluster::NodeId shard, cluster::Term term);
     void end_attaching(std::map<cluster::NodeId, Attaching>::iterator which);
     /// Resumes the deliveries of the shard's queues.
     void resume_queues(cluster::NodeId shard);
@@ -137,7 +128,6 @@ private:
     BasicMethods& basic_;
     std::map<cluster::NodeId, Leader> leaders_;
     std::map<cluster::NodeId, Attaching> attaching_;
-    std::map<cluster::NodeId, Fence> fences_;
 };
 
 }  // namespace lvt::broker

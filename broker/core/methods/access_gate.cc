@@ -18,44 +18,6 @@ bool awaits_access(const SessionState& session) {
         session.channels, [](const auto& one) { return one.second->parked == ParkReason::access; });
 }
 
-bool changes_topology(const amqp::Method& method) {
-    const auto id =
-        std::visit([](const auto& one) { return std::decay_t<decltype(one)>::kClassId; }, method);
-    return id == amqp::QueueDeclare::kClassId || id == amqp::ExchangeDeclare::kClassId;
-}
-
-/// Returns true if an AMQP client has gone before its purge or deletion is done. If its close
-/// waited, that method would take the messages of the next program.
-bool has_abandoned_removal(const SessionState& session) {
-    if (session.protocol != kAmqpProtocol || session.stats->awaits_close_ok) return false;
-    const auto is_removal = [](const LaneCommand& command) {
-        return method_as<amqp::QueuePurge>(command) || method_as<amqp::QueueDelete>(command);
-    };
-    return std::ranges::any_of(session.channels, [&](const auto& one) {
-        const RemoteChannel* const remote = one.second->remote.get();
-        return (remote && remote->asked && remote->again && is_removal(*remote->again)) ||
-               std::ranges::any_of(one.second->deferred, is_removal);
-    });
-}
-
-/// Returns true if a close would drop a command. It cannot wait for the permission of a command that
-/// it finds behind an unanswered method.
-bool must_delay_close(const SessionState& session) {
-    const auto has_unchecked = [](const auto& one) {
-        const ChannelState& channel = *one.second;
-        return channel.parked != ParkReason::alarm &&
-               std::ranges::any_of(channel.deferred, [](const LaneCommand& command) {
-                   const auto* const perform = std::get_if<Perform>(&command);
-                   return perform ? changes_topology(*perform->method) ||
-                                        method_as<amqp::TxCommit>(command)
-                                  : publish_in(command) != nullptr;
-               });
-    };
-    if (session.closing) return false;
-    if (session.access->before_vhost.size() > 1 || awaits_access(session)) return true;
-    return std::ranges::any_of(session.channels, has_unchecked) && !has_abandoned_removal(session);
-}
-
 }  // namespace
 
 AccessAttempt AccessGate::begin(SessionState& session, const ChannelState* channel) const {
@@ -66,7 +28,7 @@ AccessAttempt AccessGate::begin(SessionState& session, const ChannelState* chann
     }
     if (waits.parked.empty()) return {};
     auto earlier = waits.parked.extract(channel ? channel->id : ChannelId());
-    // If the answer is still missing, the command that wanted it has been dropped or is drained.
+    // If the answer is still missing, the command that wanted it has been dropped or resumed early.
     return earlier.empty() || earlier.mapped().wanted ? AccessAttempt{}
                                                       : std::move(earlier.mapped());
 }
@@ -79,7 +41,7 @@ void AccessGate::park(
         sessions_.park(*channel, std::move(command), ParkReason::access);
     else
         session.access->before_vhost.push_front(std::move(command));
-    if (!attempt.wanted || sessions_.is_draining()) return;
+    if (!attempt.wanted) return;
     const ChannelId id = channel ? channel->id : ChannelId();
     attempt.number = ++last_number_;
     core_.output.access_checks.push_back(
@@ -101,18 +63,6 @@ void AccessGate::on_deferred(ChannelState& channel) {
     bytes += publish ? publish->message->charge() : kDeferredCommandBytes;
     if (bytes > kAccessBacklogBytes)
         flow_control_.set(*channel.session, ThrottleReason::access, true);
-}
-
-bool AccessGate::wait_with_close(LaneIndex lane, CloseSession& command) {
-    SessionState* const session = sessions_.find(lane, command.session);
-    if (!session || !session->access) return false;
-    if (must_delay_close(*session) && !core_.stopping) {
-        sessions_.park_close(*session, std::move(command), ParkReason::access);
-        return true;
-    }
-    session->access->before_vhost.clear();
-    session->access->parked.clear();
-    return false;
 }
 
 void AccessGate::on_answer(const AccessCheck& check, AccessAnswer answer) {
@@ -139,13 +89,6 @@ void AccessGate::on_answer(const AccessCheck& check, AccessAnswer answer) {
     if (!session || awaits_access(*session)) return;
     session->access->deferred_bytes = 0;
     flow_control_.set(*session, ThrottleReason::access, false);
-}
-
-void AccessGate::resume_closes() {
-    sessions_.resume_closes(ParkReason::access, [this](const ParkedClose& close) {
-        const SessionState* const session = sessions_.find(close.lane, close.command.session);
-        return !session || !session->access || !must_delay_close(*session);
-    });
 }
 
 }  // namespace lvt::broker

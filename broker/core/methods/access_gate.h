@@ -40,14 +40,8 @@ public:
     }
     /// Stops reading the connection if too much has been deferred behind missing answers.
     void on_deferred(ChannelState& channel);
-    /// Delays the close while a command before it may need an answer, and returns whether it did.
-    bool wait_with_close(LaneIndex lane, CloseSession& command);
-    /// Runs the delayed closes that need not wait any longer.
-    void resume_closes();
 
     void on_answer(const AccessCheck& check, AccessAnswer answer);
-    /// Ends the closes that wait for answers, because the node stops.
-    void on_stop() { sessions_.resume_closes(ParkReason::access); }
 
 private:
     AccessAttempt begin(SessionState& session, const ChannelState* channel) const;

@@ -7,6 +7,7 @@
 #include "broker/core/context/message_counts.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/cluster_changes.h"
+#include "broker/core/definitions/queue_closing.h"
 #include "broker/core/delivery/attempts.h"
 #include "broker/core/delivery/consumers.h"
 #include "broker/core/delivery/direct_replies.h"
@@ -47,13 +48,6 @@ AmqpError basic_refused(Bytes text) { return {ReplyCode::precondition_failed, st
 
 AmqpError reserved_table(ByteView queue) {
     return {ReplyCode::access_refused, fmt::format("queue '{}' {}", queue, kTableRefusal)};
-}
-
-/// A consumer may still rescue the messages of any other queue whose deletion lacks a majority.
-bool goes_as_unused(const Queue& queue) {
-    const QueueEntry& entry = queue.entry;
-    return entry.going && (entry.auto_delete || entry.settings.expires_ms ||
-                           entry.name.starts_with(kSessionQueuePrefix));
 }
 
 /// A consumer that resumes after a failover has its share already, and is not refused.
@@ -111,8 +105,6 @@ Done BasicMethods::consume(ChannelState& channel, Consume& command, const Stream
     if (is_table_name(found->name)) return reserved_table(found->name);
     if (!found->here) return remote_.consume(channel, *found, command);
     Queue& queue = *found->here;
-    if (goes_as_unused(queue) && !resumed)
-        return not_found("queue", queue.entry.name, *queue.entry.vhost);
     if (queue.entry.settings.type == QueueType::quorum && channel.credit.limit) {
         return AmqpError{
             ReplyCode::not_implemented,
@@ -198,7 +190,7 @@ Consumer& BasicMethods::add_consumer(ChannelState& channel, Queue& queue, const 
     if (channel.consumers.size() <= command.slot) channel.consumers.resize(command.slot + 1);
     if (Consumer* const previous = channel.consumers[command.slot].get()) {
         ASSERT(!previous->queue);
-        // Deliveries are left only if a close has dropped the commit that acknowledged them.
+        // Deliveries are left only if an error has dropped the commit that acknowledged them.
         if (previous->unacked.count() > 0)
             requeue_.return_all(channel, previous->unacked, previous->unacked.next_index());
     }
@@ -219,20 +211,19 @@ void BasicMethods::perform(ChannelState& channel, Cancel& command) {
     Consumer* const consumer = command.slot ? channel.consumer(command.slot) : nullptr;
     Queue* const queue = consumer ? cancel(channel, *consumer, command) : nullptr;
     if (command.slot && command.slot == channel.reply_slot) replies_.forget(channel);
-    amqp::BasicCancelOk ok{std::move(*command.consumer_tag)};
-    if (queue && core_.clustered() && is_done_with(*queue) && !queue->entry.going &&
-        queue->waiting() == 0 && changes_.can_judge(queue->entry)) {
-        // The channel waits for the cluster to delete the queue, so the client cannot see it again.
-        if (core_.observer) core_.observer->on_unused(queue->entry, "auto_delete");
-        Proposal::Client client;
-        client.done = true;
-        if (!command.no_wait) client.before = std::make_unique<amqp::Method>(std::move(ok));
-        changes_.propose_for(
-            channel, changes_.begin_deletion(queue->entry, true), std::move(client));
-        return;
-    }
-    if (queue) queue_lost_consumer(*queue);
-    if (!command.no_wait) sessions_.reply(channel, std::move(ok));
+    const amqp::BasicCancelOk ok{std::move(*command.consumer_tag)};
+    const auto reply = [this, ok, no_wait = command.no_wait](
+                           ChannelState& waiting, const AdminReply&) {
+        if (!no_wait) sessions_.reply(waiting, ok);
+    };
+    // The channel waits for the cluster to delete the queue, so the client cannot see it again.
+    const auto resume = [this, client = Proposal::Client{key_of(channel), reply}]() mutable {
+        changes_.resume_client(client, {});
+    };
+    if (queue && queue_lost_consumer(*queue, resume))
+        changes_.pause_client(channel);
+    else
+        reply(channel, {});
 }
 
 /// Returns the consumer's queue, or null if that has been deleted.
@@ -270,16 +261,16 @@ bool BasicMethods::is_done_with(const Queue& queue) const {
     return entry.auto_delete || is_clean_group(entry.name, entry.arguments);
 }
 
-void BasicMethods::queue_lost_consumer(Queue& queue) {
-    if (is_done_with(queue)) {
-        if (core_.observer) core_.observer->on_unused(queue.entry, "auto_delete");
-        if (changes_.can_judge(queue.entry) && queue.waiting() == 0)
-            return changes_.delete_queue(queue.entry);
-        queue.awaits_auto_delete = true;
-        queue_limits_.retry_soon(queue);
-    }
+bool BasicMethods::queue_lost_consumer(Queue& queue, std::function<void()> judged) {
     queue_limits_.touch(queue);
     core_.list_to_run(queue);
+    if (!is_done_with(queue)) return false;
+    if (core_.observer) core_.observer->on_unused(queue.entry, "auto_delete");
+    queue.awaits_auto_delete = true;
+    queue_limits_.retry_soon(queue);
+    // An exclusive queue goes with its connection in any case.
+    if (queue.waiting() > 0 || (queue.entry.owner && queue.entry.owner->closing)) return false;
+    return closing_.delete_unused(queue, std::move(judged));
 }
 
 void BasicMethods::perform(ChannelState& channel, Recover& command) {
@@ -299,7 +290,7 @@ void BasicMethods::perform(ChannelState& channel, Recover& command) {
             return before != list.count();
         };
         const DeliveryIndex first = list.end_of_first(kRecoveredAtOnce);
-        if (!sessions_.is_draining() && first < end && return_some(first))
+        if (first < end && return_some(first))
             all = false;
         else
             (void)return_some(end);
@@ -317,7 +308,7 @@ void BasicMethods::perform(ChannelState& channel, Recover& command) {
     return_up_to(0, channel.gets, channel.gets.next_index());
     if (!all) {
         core_.client_work.add_settles(kRecoveredAtOnce);
-        if (sessions_.yield(channel, command)) return;
+        return sessions_.yield(channel, std::move(command));
     }
     channel.gets.is_returning = false;
     for (const auto& consumer : channel.consumers)
@@ -339,6 +330,7 @@ void BasicMethods::perform(ChannelState& channel, TakeHeld& command) {
 }
 
 Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
+    if (channel.session->leaving_since) return {};
     LVT_TRY_ASSIGN(const auto found, queue_methods_.find_readable(channel, method.queue));
     if (is_table_name(found->name)) return reserved_table(found->name);
     if (found->is_stream) return not_for_streams("basic.get", *found);

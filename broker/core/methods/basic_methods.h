@@ -12,6 +12,7 @@ class Consumers;
 class DirectReplies;
 class Dispatcher;
 class Paging;
+class QueueClosing;
 class QueueLimits;
 class QueueMethods;
 class RemoteQueues;
@@ -28,8 +29,9 @@ public:
     BasicMethods(
         CoreContext& core, Sessions& sessions, Paging& paging, Consumers& consumers,
         Requeue& requeue, QueueLimits& queue_limits, Dispatcher& dispatcher, DirectReplies& replies,
-        RemoteQueues& remote, ClusterChanges& changes, Tracer& tracer, Transactions& transactions,
-        QueueMethods& queue_methods, Streams& streams, ForwardedSessions& forwarded)
+        RemoteQueues& remote, ClusterChanges& changes, QueueClosing& closing, Tracer& tracer,
+        Transactions& transactions, QueueMethods& queue_methods, Streams& streams,
+        ForwardedSessions& forwarded)
         : core_(core),
           sessions_(sessions),
           paging_(paging),
@@ -40,6 +42,7 @@ public:
           replies_(replies),
           remote_(remote),
           changes_(changes),
+          closing_(closing),
           tracer_(tracer),
           transactions_(transactions),
           queue_methods_(queue_methods),
@@ -67,8 +70,9 @@ public:
     /// `resumed` is null unless the consumer comes from the previous leader.
     Done consume(ChannelState& channel, Consume& command, const StreamPlace* resumed = nullptr);
 
-    /// Deletes an auto-delete queue that has lost its last consumer.
-    void queue_lost_consumer(Queue& queue);
+    /// Deletes an auto-delete queue that has lost its last consumer. Returns true if it will call
+    /// `judged` when the cluster has deleted or kept the queue.
+    bool queue_lost_consumer(Queue& queue, std::function<void()> judged = {});
     /// Retries each basic.get that waits for the queue.
     void resume_gets(Queue& queue);
     /// Stops the channel's deliveries at all nodes. A client discards what arrives after its close,
@@ -95,6 +99,7 @@ private:
     DirectReplies& replies_;
     RemoteQueues& remote_;
     ClusterChanges& changes_;
+    QueueClosing& closing_;
     Tracer& tracer_;
     Transactions& transactions_;
     QueueMethods& queue_methods_;

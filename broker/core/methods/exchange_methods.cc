@@ -107,10 +107,7 @@ Done ExchangeMethods::make(ChannelState& channel, const amqp::ExchangeDeclare& m
         method.arguments};
     LVT_TRY(core_.pinned.check_definitions(added_size(core_.topology, put)));
     return changes_.make<amqp::ExchangeDeclare>(
-        channel,
-        std::move(put),
-        [this, method](ChannelState& c) { return answer(c, method); },
-        [method](const SessionState& s) { return check_existing(s, method); });
+        channel, std::move(put), [this, method](ChannelState& c) { return answer(c, method); });
 }
 
 Done ExchangeMethods::answer(ChannelState& channel, const amqp::ExchangeDeclare& method) {
@@ -199,10 +196,7 @@ amqp::AmqpResult<std::optional<MetadataCommand>> ExchangeMethods::plan(
         request.destination,
         Bytes(request.routing_key),
         Bytes(request.arguments.bytes())};
-    const std::optional<bool> pending =
-        channel.pipeline ? channel.pipeline->bindings().will_be_bound(source->name(), key)
-                         : std::nullopt;
-    const bool bound = pending.value_or(source->bindings().contains(key));
+    const bool bound = source->bindings().contains(key);
     if (!request.bind && !bound) return nothing;
     const QueueEntry* const queue = destination.queue;
     if (queue && is_locked(*queue, session)) return locked(*queue);

@@ -40,7 +40,7 @@ void Moves::import_message(ChannelState& channel, Publish& command) {
     Route route;
     route.add(*queue);
     if (leader_wait_.must_wait(channel, route))
-        return leader_wait_.wait_with_publish(channel, std::move(command));
+        return leader_wait_.wait_with_publish(channel, std::move(command), route);
     publishing_.publish_to(route, channel, command);
 }
 

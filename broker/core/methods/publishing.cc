@@ -74,7 +74,7 @@ void Publishing::publish(ChannelState& channel, Publish& command) {
     if (!route) [[unlikely]]
         return;
     if (!enqueue(*route, channel, command)) [[unlikely]]
-        leader_wait_.wait_with_publish(channel, std::move(command));
+        leader_wait_.wait_with_publish(channel, std::move(command), *route);
 }
 
 bool Publishing::prepare(ChannelState& channel, Publish& command) {
@@ -100,7 +100,8 @@ bool Publishing::enqueue(const Route& route, ChannelState& channel, Publish& com
         mark_publish(core_, route, command.message);
     if (dispatcher_.behind() > 0) [[unlikely]]
         flow_control_.hold_back_if_behind(*channel.session, route);
-    if (!route.elsewhere.empty() && leader_wait_.must_wait(channel, route)) [[unlikely]]
+    const bool may_wait = !route.elsewhere.empty() || !core_.closed_queues.empty();
+    if (may_wait && leader_wait_.must_wait(channel, route)) [[unlikely]]
         return false;
     publish_to(route, channel, command);
     return true;
@@ -140,6 +141,8 @@ bool Publishing::enqueue_routed(
     const Origin origin = origin_of(*channel.session, command);
     const Enqueued enqueued = enqueuer_.enqueue(route.queues, std::move(command.message), origin);
     if (enqueued.stored) channel.last_ticket = core_.commits.ticket();
+    if (enqueued.stored && core_.clustered())
+        note_unstored(channel, {core_.node.id, channel.last_ticket.value()});
     if (enqueued.rejected) [[unlikely]]
         dead_letters_.add_rejected(enqueued);
     if (enqueued.fails(is_needed)) [[unlikely]] {
@@ -158,7 +161,7 @@ bool Publishing::enqueue_routed(
     if (send.message) {
         const ByteView exchange = send.message->exchange();
         Queue* const target = exchange.empty() ? &queue : delay_queue_beside(queue.entry, exchange);
-        if (!target || queue.stays_empty || !core_.disk.fits(target->entry, *send.message))
+        if (!target || !core_.disk.fits(target->entry, *send.message))
             return nack_publish(core_, channel, command.publish_seqno);
         const Route route{{target}, {}, nullptr, false};
         Publish publish{command.session, command.channel, false, 0, std::move(send.message), {}};

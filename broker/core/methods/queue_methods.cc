@@ -7,11 +7,8 @@
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/default_queue_type.h"
 #include "broker/core/definitions/definitions.h"
-#include "broker/core/definitions/deletion_fence.h"
-#include "broker/core/definitions/pending_limits.h"
 #include "broker/core/definitions/session_expiry.h"
 #include "broker/core/delivery/dispatcher.h"
-#include "broker/core/delivery/hidden_messages.h"
 #include "broker/core/delivery/queue_limits.h"
 #include "broker/core/delivery/resent_publishes.h"
 #include "broker/core/message/reply_to.h"
@@ -62,39 +59,24 @@ amqp::QueueDeclareOk declare_ok(const Queue& queue) {
         static_cast<std::uint32_t>(queue.consumers.size())};
 }
 
-bool consumes_from(const SessionState& session, const Queue& queue) {
-    return std::ranges::any_of(queue.consumers.all(), [&](const Consumer* consumer) {
-        return consumer->channel->session == &session;
-    });
-}
-
 /// Returns true, and parks `method`, while a new leader waits for the consumers of other nodes.
 /// Until then it has too few consumers, and counts the messages that they hold as ready.
 template <class M>
 bool wait_for_consumers(
     Sessions& sessions, ChannelState& channel, const QueueEntry& entry, const M& method,
     Milliseconds now) {
-    if (!entry.here || !awaits_claims(*entry.here, now) || sessions.is_draining()) return false;
+    if (!entry.here || !awaits_claims(*entry.here, now)) return false;
     sessions.wait_for_queue(channel, *entry.here, perform_again(channel, method));
     return true;
-}
-
-/// If a close does not wait for the method (LeaderWait::wait_with_close), it is skipped, and the
-/// close fails.
-template <class M>
-Done wait_or_skip(
-    Sessions& sessions, ChannelState& channel, Queue& queue, const M& method, const char* doubt) {
-    if (sessions.is_draining())
-        sessions.deny_close(key_of(channel), doubt);
-    else
-        sessions.wait_for_queue(channel, queue, perform_again(channel, method));
-    return {};
 }
 
 /// Returns precondition_failed if the virtual host has reached its limit of queues.
 Done check_queue_limit(const Topology& topology, const VirtualHost& vhost, ByteView name) {
     const auto limit = find_limit(topology.definitions(vhost.name()).limits, "max-queues");
-    if (!limit || count_limited_queues(vhost) < *limit) return {};
+    std::size_t count = vhost.queues().size();
+    for (const ShortView table : {kRetainedTable, kSessionTable})
+        count -= vhost.find_queue(table) ? 1 : 0;
+    if (!limit || count < *limit) return {};
     return AmqpError{
         ReplyCode::precondition_failed,
         fmt::format(
@@ -141,12 +123,20 @@ void note_joining(
 }
 
 /// Returns true if another member of a shared subscription may rely on its queue.
-bool has_other_member(Sessions& sessions, const SessionState& session, const Queue& queue) {
-    return queue.last_left_by != session.number ||
+bool has_other_member(Sessions& sessions, std::uint64_t session, const Queue& queue) {
+    return queue.last_left_by != session ||
            std::ranges::any_of(queue.joining, [&](const ChannelKey& key) {
                const ChannelState* const channel = sessions.find_channel(key);
-               return channel && channel->session != &session;
+               return channel && channel->session->number != session;
            });
+}
+
+AmqpError deletion_refused(const VirtualHost& vhost, const AdminReply& verdict) {
+    if (verdict.outcome == AdminOutcome::unavailable) return no_verdict_error();
+    const char* const why = verdict.outcome == AdminOutcome::in_use ? "in use" : "not empty";
+    return {
+        ReplyCode::precondition_failed,
+        fmt::format("queue '{}' in vhost '{}' {}", verdict.text, vhost.name(), why)};
 }
 
 /// An MQTT client takes its ID over from a node that has not answered the claim.
@@ -234,8 +224,6 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) 
     if (known && !known->here && remote_.wait_for_deletion(channel, *known, method)) return {};
     // The client's node has yet to learn that the queue is deleted.
     if (!known && remote_.return_to_origin(channel)) return {};
-    if (known && known->going && !sessions_.is_draining())
-        return declare_after_deletion(channel, method), Done();
     if (known && wait_for_consumers(sessions_, channel, *known, method, core_.now.monotonic))
         return {};
     if (method.passive) return declare_passive(channel, declare);
@@ -260,15 +248,6 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) 
         changes_only_expiry(with_expiry_of(declare.arguments, *queue), queue->arguments))
         return change_expiry(channel, *queue, declare);
     return answer(channel, declare);
-}
-
-void QueueMethods::declare_after_deletion(ChannelState& channel, const amqp::QueueDeclare& method) {
-    Proposal::Client client;
-    client.after = [this, method](ChannelState& waiting, const AdminReply&) {
-        if (!remote_.return_to_origin(waiting))
-            waiting.deferred.push_front(perform_again(waiting, method));
-    };
-    changes_.await_earlier_changes(channel, std::move(client));
 }
 
 Done QueueMethods::change_expiry(
@@ -319,13 +298,8 @@ Done QueueMethods::make(ChannelState& channel, const amqp::QueueDeclare& method)
     put.is_stream = declared_type(put.arguments) == QueueType::stream;
     LVT_TRY(core_.pinned.check_definitions(added_size(core_.topology, put)));
     put.home = placement_for(core_, put);
-    // A ChangePipeline skips the answer.
-    channel.last_queue = name;
     return changes_.make<amqp::QueueDeclare>(
-        channel,
-        std::move(put),
-        [this, method](ChannelState& c) { return answer(c, method); },
-        [method](const SessionState& s) { return check_existing(s, method); });
+        channel, std::move(put), [this, method](ChannelState& c) { return answer(c, method); });
 }
 
 Done QueueMethods::answer(ChannelState& channel, const amqp::QueueDeclare& method) {
@@ -368,7 +342,7 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueuePurge& method) {
     Queue& queue = *found->here;
     LVT_TRY(check_purgeable(queue));
     if (must_delay_purge(queue, core_.now.monotonic))
-        return wait_or_skip(sessions_, channel, queue, method, kNotPurged);
+        return sessions_.wait_for_queue(channel, queue, perform_again(channel, method)), Done();
     const auto count = static_cast<std::uint32_t>(dispatcher_.purge(queue));
     if (queue.persistent) channel.last_ticket = core_.commits.ticket();
     if (method.no_wait) return {};
@@ -400,41 +374,30 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
     if (is_locked(*entry, session)) return locked(*entry);
     if (!entry->here) return remote_.remove(channel, *entry, method);
     if (wait_for_consumers(sessions_, channel, *entry, method, core_.now.monotonic)) return {};
-    const Queue& queue = *entry->here;
+    Queue& queue = *entry->here;
     LVT_TRY(check_conditions_supported(*entry, method));
-    const auto refuse = [&](const char* why) {
-        return AmqpError{
-            ReplyCode::precondition_failed,
-            fmt::format("queue '{}' in vhost '{}' {}", entry->name, session.vhost->name(), why)};
-    };
-    // As in RabbitMQ, a stream ignores both conditions and reports no messages.
-    const std::uint64_t ready = queue.stream ? 0 : listed_ready(queue);
-    const bool is_used =
-        !queue.consumers.empty() || (ends_group && has_other_member(sessions_, session, queue));
-    // A stream is the operator's, so no group ends it.
-    if (method.if_unused && (queue.stream ? ends_group : is_used)) return refuse("in use");
-    if (method.if_empty && (ready > 0 || has_hidden_messages(core_, queue)))
-        return refuse("not empty");
-    // A client that has gone cannot wait. If no message is at stake, the fence is protection enough.
-    const bool is_hurried = sessions_.is_draining() && ready == 0 && entry->replicated &&
-                            !has_foreign_fence(core_.topology, *entry);
-    if ((method.if_empty || method.if_unused) && !is_hurried) {
-        if (changes_.must_wait_to_judge(queue, method.if_unused)) {
-            if (sessions_.is_draining()) sessions_.drop_guarded(channel);
-            return wait_or_skip(sessions_, channel, *entry->here, method, kNotDeleted);
-        }
-        if (!changes_.can_judge(*entry)) return no_majority_error();
+    // As in RabbitMQ, a stream ignores both conditions and reports no messages. It is the
+    // operator's, so no group ends it.
+    DeletionConditions conditions{method.if_empty && !queue.stream, {}};
+    if (method.if_unused && (!queue.stream || ends_group)) {
+        conditions.is_used = [this, ends_group, number = session.number](const Queue& one) {
+            return one.stream || !one.consumers.empty() ||
+                   (ends_group && has_other_member(sessions_, number, one));
+        };
     }
+    const AdminReply verdict = check_conditions(core_, queue, conditions);
+    if (verdict.outcome != AdminOutcome::done) return deletion_refused(*session.vhost, verdict);
+    if (core_.clustered())
+        return delete_in_cluster(channel, queue, method, std::move(conditions)), Done();
     // A large number of bindings is removed over several turns first, so that no client sees a
     // half-deleted queue. A condition could fail in a later turn, when they are gone.
-    if (!core_.clustered() && !sessions_.is_draining() && !method.if_empty && !method.if_unused &&
+    if (!method.if_empty && !method.if_unused &&
         core_.topology.unbind_most(*entry, kUnboundAtOnce)) {
         core_.client_work.add_settles(kUnboundAtOnce * kUnbindCost);
         sessions_.park(channel, perform_again(channel, method), ParkReason::turn);
         return {};
     }
-    const amqp::QueueDeleteOk ok{static_cast<std::uint32_t>(ready)};
-    if (core_.clustered()) return propose_deletion(channel, *entry->here, method, ok), Done();
+    const amqp::QueueDeleteOk ok{static_cast<std::uint32_t>(queue.stream ? 0 : verdict.count)};
     if (entry->persistent) channel.last_ticket = core_.commits.ticket();
     if (!method.no_wait && entry->persistent)
         sessions_.reply_when_durable(channel, ok);
@@ -444,23 +407,30 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
     return {};
 }
 
-void QueueMethods::propose_deletion(
-    ChannelState& channel, Queue& queue, const amqp::QueueDelete& method, amqp::QueueDeleteOk ok) {
-    // The reply must reach the channel before the cancels of its own consumers.
-    const bool replies_early = !method.no_wait && consumes_from(*channel.session, queue);
-    Proposal::Client client;
-    if (replies_early) client.before = std::make_unique<amqp::Method>(ok);
-    client.after = [this, method, ok, replies_early](
+void QueueMethods::delete_in_cluster(
+    ChannelState& channel, Queue& queue, const amqp::QueueDelete& method,
+    DeletionConditions conditions) {
+    const bool is_plain = !conditions.if_empty && !conditions.is_used;
+    const std::uint64_t ready = is_plain && !queue.stream ? listed_ready(queue) : 0;
+    Proposal::Client client{key_of(channel), {}};
+    client.after = [this, method, ready, uid = queue.uid](
                        ChannelState& waiting, const AdminReply& reply) {
-        if (reply.outcome == AdminOutcome::unavailable)
+        if (reply.outcome == AdminOutcome::done) {
+            const amqp::QueueDeleteOk ok{static_cast<std::uint32_t>(ready + reply.count)};
+            if (!method.no_wait) sessions_.reply(waiting, ok);
+        } else if (!core_.topology.find_queue(uid)) {
             waiting.deferred.push_front(perform_again(waiting, method));
-        else if (!method.no_wait && !replies_early)
-            sessions_.reply(waiting, ok);
+        } else {
+            sessions_.fail(
+                waiting,
+                caused_by<amqp::QueueDelete>(deletion_refused(*waiting.session->vhost, reply)));
+        }
     };
-    if (method.if_empty) queue.stays_empty = true;
-    const bool is_conditional = !queue.stream && (method.if_empty || method.if_unused);
-    changes_.propose_for(
-        channel, changes_.begin_deletion(queue.entry, is_conditional), std::move(client));
+    changes_.pause_client(channel);
+    if (is_plain) return (void)changes_.propose_deletion(queue.entry, std::move(client));
+    closing_.judge(queue, std::move(conditions), [this, client](const AdminReply& reply) mutable {
+        changes_.resume_client(client, reply);
+    });
 }
 
 }  // namespace lvt::broker

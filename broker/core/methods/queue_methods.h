@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/core/definitions/cluster_changes.h"
+#include "broker/core/definitions/queue_closing.h"
 #include "broker/core/delivery/direct_replies.h"
 
 namespace lvt::broker {
@@ -20,7 +21,7 @@ public:
     QueueMethods(
         CoreContext& core, Sessions& sessions, QueueLimits& queue_limits, Dispatcher& dispatcher,
         DirectReplies& replies, RemoteQueues& remote, Definitions& definitions,
-        ClusterChanges& changes)
+        ClusterChanges& changes, QueueClosing& closing)
         : core_(core),
           sessions_(sessions),
           queue_limits_(queue_limits),
@@ -28,7 +29,8 @@ public:
           replies_(replies),
           remote_(remote),
           definitions_(definitions),
-          changes_(changes) {}
+          changes_(changes),
+          closing_(closing) {}
 
     Done run(ChannelState& channel, const amqp::QueueDeclare& method);
     Done run(ChannelState& channel, const amqp::QueueDelete& method);
@@ -39,12 +41,10 @@ public:
     amqp::AmqpResult<QueueEntry*> find_readable(ChannelState& channel, ByteView name);
 
 private:
-    /// Runs the method again when the proposed deletion of its queue has been applied.
-    void declare_after_deletion(ChannelState& channel, const amqp::QueueDeclare& method);
     /// If another node leads the queue before a conditional deletion applies, that node decides again.
-    void propose_deletion(
+    void delete_in_cluster(
         ChannelState& channel, Queue& queue, const amqp::QueueDelete& method,
-        amqp::QueueDeleteOk ok);
+        DeletionConditions conditions);
     Done declare_passive(ChannelState& channel, const amqp::QueueDeclare& method);
     /// Gives the queue of an MQTT session the x-expires of the declaration.
     Done change_expiry(
@@ -62,6 +62,7 @@ private:
     RemoteQueues& remote_;
     Definitions& definitions_;
     ClusterChanges& changes_;
+    QueueClosing& closing_;
 };
 
 /// Checks the permissions for a dead-letter or alternate exchange: the user must be able to read

@@ -6,12 +6,12 @@
 #include "broker/core/context/session_events.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/cluster_changes.h"
+#include "broker/core/definitions/service.h"
 #include "broker/core/delivery/consumers.h"
 #include "broker/core/delivery/direct_replies.h"
 #include "broker/core/delivery/requeue.h"
 #include "broker/core/methods/basic_methods.h"
 #include "broker/core/methods/transactions.h"
-#include "broker/core/remote/leader_wait.h"
 #include "broker/core/remote/remote_queues.h"
 
 #include <algorithm>
@@ -40,7 +40,7 @@ bool is_link(const SessionState& session) {
 void SessionMethods::perform(LaneIndex lane, OpenVhost& command) {
     VhostRequest& request = *command.request;
     SessionState* const session = sessions_.find(lane, command.session);
-    if (!session) return;
+    if (!session || session->closing) return;
     const auto refuse = [&](ReplyCode code, Bytes text) {
         // Commands that follow this one have no virtual host to run in.
         session->closing = true;
@@ -54,6 +54,7 @@ void SessionMethods::perform(LaneIndex lane, OpenVhost& command) {
                     amqp::ConnectionOpen::kMethodId,
                     true}});
     };
+    if (core_.is_out_of_service) return refuse(ReplyCode::connection_forced, kOutOfService);
     VirtualHost* const vhost = core_.topology.find_vhost(request.vhost);
     if (!vhost) {
         // Some clients derive an empty name from amqp://HOST/, and others from amqp://HOST//.
@@ -95,7 +96,11 @@ void SessionMethods::perform(LaneIndex lane, OpenVhost& command) {
 void SessionMethods::perform(LaneIndex lane, OpenChannel& command) {
     SessionState* const session = sessions_.find(lane, command.session);
     if (!session || session->closing) return;
-    if (session->channel(command.channel)) sessions_.retire_channel(*session, command.channel);
+    // A lane may use a number again as soon as it has sent the close.
+    ChannelState* const closed = session->channel(command.channel);
+    if (closed && sessions_.deferred(*closed, command)) return;
+    std::list<DeferredCommand> later;
+    if (closed) later = sessions_.retire_channel(*closed);
     const Done limit = command.is_exempt ? Done() : client_limits_.check_channel(*session);
     if (limit.has_error()) return sessions_.dismiss(*session, limit.error());
     sessions_.order().end_loss(sender_of(*session, command.channel));
@@ -107,6 +112,8 @@ void SessionMethods::perform(LaneIndex lane, OpenChannel& command) {
         opened.credit.limit = core_.options.default_global_prefetch;
     }
     if (command.answer) sessions_.reply(opened, amqp::ChannelOpenOk{});
+    opened.deferred = std::move(later);
+    sessions_.run_deferred(opened);
 }
 
 void SessionMethods::perform(LaneIndex lane, CloseChannel& command) {
@@ -118,11 +125,15 @@ void SessionMethods::perform(LaneIndex lane, CloseChannel& command) {
     }
     if (command.is_forced) channel->ended_by = EndedBy::broker;
     if (sessions_.deferred(*channel, command)) return basic_.stop_deliveries(*channel);
+    if (!channel->held_acks.empty()) {
+        sessions_.park(*channel, std::move(command), ParkReason::acks);
+        return basic_.stop_deliveries(*channel);
+    }
     // A link that closes this channel gives its messages back, and they count as never delivered.
     if (channel->session->mechanism == kDirectMechanism && channel->id.value() == kLinkChannel)
         for (SlotProgress& slot : command.progress) slot.encoded = 0;
-    if (!sessions_.is_draining() && !requeue_.return_most(*channel, command.progress))
-        return (void)sessions_.yield(*channel, command);
+    if (!requeue_.return_most(*channel, command.progress))
+        return sessions_.yield(*channel, std::move(command));
     tear_down(*channel, command.progress);
     const Ticket ticket = channel->last_ticket;
     if (channel->remote &&
@@ -151,22 +162,15 @@ void SessionMethods::perform(LaneIndex lane, CloseSession& command) {
         core_.effects(lane).push_back(SessionClosed{command.session});
         return;
     }
-    const auto yield = [&](CloseSession rest) {
-        sessions_.park_close(*session, std::move(rest), ParkReason::turn);
-    };
+    const auto yield = [&](CloseSession rest) { sessions_.yield_close(*session, std::move(rest)); };
     if (session->waits_for_turn) return yield(std::move(command));
-    if (changes_.wait_with_close(*session, command)) return;
-    // A script that has only changes runs them one by one, so an outage leaves just one in doubt.
-    // A wait for a leader keeps that order, because the close is late in any case.
-    if (!leader_wait_.has_waiting_publish(*session)) changes_.open_pipelines(*session);
-    if (leader_wait_.wait_with_close(*session, command)) return;
+    if (sessions_.is_busy(*session)) return sessions_.park_close(*session, std::move(command));
+    if (session->access) {
+        session->access->before_vhost.clear();
+        session->access->parked.clear();
+    }
     if (core_.client_work.is_over()) return yield(std::move(command));
     core_.client_work.add_end();
-    sessions_.drain_deferred(*session);
-    // The consumers and exclusive queues of a client that has gone must not outlast its script.
-    if (session->stats->awaits_close_ok ? changes_.wait_for_pipelines(*session, command)
-                                        : changes_.wait_with_close(*session, command))
-        return;
     for (const auto& [id, channel] : session->channels) {
         if (!requeue_.return_most(*channel, command.progress)) return yield(std::move(command));
     }
@@ -194,8 +198,8 @@ void SessionMethods::perform(LaneIndex lane, CloseSession& command) {
             session->exclusive_queues.pop_back();
     }
     // The close waits for the deletions, so that another connection can then declare the queues.
-    CloseSession again{command.session, {}};
-    if (changes_.wait_for_pipelines(*session, again)) return;
+    if (session->last_proposal > changes_.last_answered())
+        return sessions_.park_close(*session, {command.session, {}});
     finish_session(*session, ticket);
 }
 
@@ -226,6 +230,7 @@ void SessionMethods::tear_down(ChannelState& channel, const std::vector<SlotProg
         channel.session->stats->awaits_close_ok)
         sessions_.deny_close(key_of(channel), kAcksInDoubt);
     channel.transaction = {};
+    channel.held_acks.clear();
     if (channel.remote) remote_.close(channel, progress);
     if (channel.consumers.empty() && channel.gets.count() == 0) return;
     std::vector<std::optional<DeliveryIndex>> encoded_by_slot(channel.consumers.size());
@@ -254,7 +259,8 @@ void SessionMethods::tear_down(ChannelState& channel, const std::vector<SlotProg
         if (Queue* const queue = core_.topology.find_queue(uid)) basic_.queue_lost_consumer(*queue);
         // The client's next connection must not meet the deletion of the queue and its exchanges.
         const QueueEntry* const still = core_.topology.find_entry(uid);
-        if (still && still->going && !core_.stopping) changes_.await_proposals(*channel.session);
+        if (still && still->is_judged && !core_.stopping)
+            changes_.await_proposals(*channel.session);
     }
 }
 

@@ -11,7 +11,6 @@ class ClientLimits;
 class ClusterChanges;
 class Consumers;
 class DirectReplies;
-class LeaderWait;
 class RemoteQueues;
 class Requeue;
 class Sessions;
@@ -21,15 +20,14 @@ class SessionMethods {
 public:
     SessionMethods(
         CoreContext& core, Sessions& sessions, ClientLimits& client_limits, Consumers& consumers,
-        Requeue& requeue, DirectReplies& replies, LeaderWait& leader_wait, RemoteQueues& remote,
-        ClusterChanges& changes, Transactions& transactions, BasicMethods& basic)
+        Requeue& requeue, DirectReplies& replies, RemoteQueues& remote, ClusterChanges& changes,
+        Transactions& transactions, BasicMethods& basic)
         : core_(core),
           sessions_(sessions),
           client_limits_(client_limits),
           consumers_(consumers),
           requeue_(requeue),
           replies_(replies),
-          leader_wait_(leader_wait),
           remote_(remote),
           changes_(changes),
           transactions_(transactions),
@@ -53,7 +51,6 @@ private:
     Consumers& consumers_;
     Requeue& requeue_;
     DirectReplies& replies_;
-    LeaderWait& leader_wait_;
     RemoteQueues& remote_;
     ClusterChanges& changes_;
     Transactions& transactions_;

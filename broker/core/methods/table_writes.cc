@@ -67,7 +67,7 @@ void TableWrites::perform(ChannelState& channel, WriteTable& command) {
     Route route;
     route.add(*table);
     if (leader_wait_.must_wait(channel, route))
-        return leader_wait_.wait_with_publish(channel, std::move(command));
+        return leader_wait_.wait_with_publish(channel, std::move(command), route);
     if (has_owner) command.message = with_owner(core_.pool, vhost, *command.message);
     if (!command.message) return reply(true);
     command.message.mutable_get()->keep();

@@ -61,21 +61,15 @@ bool route_at_commit(
     return is_complete;
 }
 
-bool commits_wholly(const ChannelState& channel) { return channel.session->traits.commits_wholly; }
-
-/// Returns the queue of a delivery, or an empty ID if the channel does not hold it.
-storage::QueueUid source_of(ChannelState& channel, ConsumerSlot slot, DeliveryIndex index) {
-    if (Consumer* const holder = channel.consumer(slot)) {
-        if (holder->queue) return holder->queue->uid;
-        if (const Unacked* const held = holder->unacked.find(index)) return held->queue;
-    }
-    const RemoteChannel* const remote = channel.remote.get();
-    const Unacked* const own = slot == 0 ? channel.gets.find(index) : nullptr;
-    if (!remote || (own && own->entry.message)) return own ? own->queue : storage::QueueUid();
-    if (slot != 0 && slot < remote->consumers.size()) return remote->consumers[slot].source;
-    const auto got = slot == 0 ? remote->gets.find(index) : remote->gets.end();
-    return got == remote->gets.end() ? storage::QueueUid() : got->second.queue;
+bool reaches_closed_queue(CoreContext& core, const ChannelState& channel) {
+    Route route;
+    return std::ranges::any_of(channel.transaction.publishes, [&](const TransactedPublish& one) {
+        (void)route_at_commit(core, *channel.session->vhost, one, route);
+        return core.is_any_closed(route);
+    });
 }
+
+bool commits_wholly(const ChannelState& channel) { return channel.session->traits.commits_wholly; }
 
 /// Sums up what a transaction adds to one queue.
 struct Addition {
@@ -115,9 +109,6 @@ Transactions::Forecast Transactions::forecast(ChannelState& channel) {
             report_unroutable(core_, channel, message, true);
             return Forecast::refused;
         }
-        if (route.elsewhere.empty() && all_stay_empty(route.queues) &&
-            needs_queue(session, route, transacted.publish))
-            return Forecast::refused;
         MessageIds ids(*message);
         for (Queue* const queue : route.queues) {
             if (queue->duplicates &&
@@ -149,9 +140,6 @@ bool Transactions::may_fail_in_part(ChannelState& channel) {
     Route route;
     for (const TransactedPublish& transacted : channel.transaction.publishes) {
         (void)route_at_commit(core_, *channel.session->vhost, transacted, route);
-        // If its queues are being deleted as empty, such a publish must fail the whole commit.
-        if (commits_wholly(channel) && transacted.publish.mandatory && !route.elsewhere.empty())
-            return true;
         for (const Queue* const queue : route.queues) {
             // After a failover, the next leader decides again whether the queue is full.
             if (queue->entry.replicated && queue->refuses_when_full &&
@@ -225,10 +213,12 @@ bool Transactions::may_begin(ChannelState& channel) {
         sessions_.park(channel, perform_again(channel, amqp::TxCommit{}), ParkReason::order);
         return false;
     }
-    if (order == CommandOrder::Verdict::requeue) {
-        const char* const text = "an earlier publish of the connection has failed";
-        return reject(channel, {amqp::ReplyCode::precondition_failed, text}), false;
-    }
+    if (order == CommandOrder::Verdict::requeue)
+        return reject(channel, earlier_publish_failed()), false;
+    if (!transaction.settles.empty() && acks_.hold_commit(channel)) return false;
+    if (!core_.closed_queues.empty() && reaches_closed_queue(core_, channel))
+        return sessions_.wait_for_definitions(channel, perform_again(channel, amqp::TxCommit{})),
+               false;
     if (leader_wait_.wait_with_commit(channel)) return false;
     // The acks must not count without the publishes.
     if (channel.server_given_up) return sessions_.fail_transaction(channel), false;
@@ -250,29 +240,24 @@ void Transactions::commit(ChannelState& channel) {
     if (core_.clustered() && !transaction.answers)
         transaction.answers = std::make_shared<RemoteWait>();
     if (!transaction.under_way && channel.session->vhost) {
-        // This is the second half of commit_publishes_first(), or a close has stopped waiting.
-        RemoteWaitPtr& answers = transaction.answers;
-        if (answers && answers->then && channel.pipeline &&
-            !channel.session->stats->awaits_close_ok) {
-            // A client that has gone cannot learn of a failure, so only its acks are dropped.
-            transaction.settles.clear();
-            answers = std::make_shared<RemoteWait>();
-        }
+        // This may be the second half of commit_publishes_first().
+        const RemoteWaitPtr& answers = transaction.answers;
+        if (answers && answers->then)
+            return sessions_.park(
+                channel, perform_again(channel, amqp::TxCommit{}), ParkReason::queue);
         const bool has_acks = !transaction.settles.empty();
-        if (has_acks && answers && (answers->refused || answers->then)) return refuse(channel);
+        if (has_acks && answers && answers->refused) return refuse(channel);
         const Forecast outcome = commits_wholly(channel) ? forecast(channel) : Forecast::accepted;
         if (outcome == Forecast::refused) return refuse(channel);
         if (has_acks && core_.clustered() &&
             (outcome == Forecast::decided_elsewhere || may_fail_in_part(channel)))
             return commit_publishes_first(channel);
     }
-    const bool in_turns =
-        !sessions_.is_draining() && transaction.publishes.size() > kPublishedAtOnce;
+    const bool in_turns = transaction.publishes.size() > kPublishedAtOnce;
     if (!transaction.under_way) transaction.ending_ids.merge(ids_ending_with_commit(channel));
     if ((in_turns && !begin_turns(channel)) || !publish(channel, in_turns))
         return sessions_.park(channel, perform_again(channel, amqp::TxCommit{}), ParkReason::turn);
     const Transaction done = finish(channel);
-    channel.advanced_at = core_.now.monotonic;
     // As in RabbitMQ, a full queue fails the commit after the other publishes are done.
     if (done.refused) return refuse(channel);
     const RemoteWaitPtr& elsewhere = done.answers;

@@ -15,7 +15,7 @@ void Wills::perform(ChannelState& channel, PublishWill& command) {
             ? &publishing_.route_by_all_keys(*session.vhost, *command.message, {})
             : publishing_.route(channel, command);
     if (route && !publishing_.enqueue(*route, channel, command))
-        leader_wait_.wait_with_publish(channel, std::move(command));
+        leader_wait_.wait_with_publish(channel, std::move(command), *route);
 }
 
 bool Wills::keeps_earlier_grant(SessionState& session, const Message& message) {

@@ -67,6 +67,7 @@ public:
 
     void operator()(Outcome& value) { enumeration(value, Outcome::discard); }
     void operator()(ReturnedBy& value) { enumeration(value, ReturnedBy::unused); }
+    void operator()(KnownDelays& value) { enumeration(value, KnownDelays::some); }
     void operator()(DetachedAction& value) { enumeration(value, DetachedAction::reject); }
     void operator()(amqp::ReplyCode& value) { enumeration(value, amqp::ReplyCode{UINT16_MAX}); }
     void operator()(SessionId& value) { (*this)(value.slot), (*this)(value.epoch); }
@@ -137,6 +138,10 @@ void shard_item_fields(Item& item, Archive& archive) {
         all(item.index);
     else if constexpr (std::is_same_v<T, PeerMessages>)
         all(item.queue, item.covered, item.messages);
+    else if constexpr (std::is_same_v<T, PeerAsksMarker>)
+        all(item.queue, item.token);
+    else if constexpr (std::is_same_v<T, PeerMarker>)
+        all(item.queue, item.token, item.delayed);
     else if constexpr (std::is_same_v<T, PeerAttached>)
         all(item.shard, item.term);
     else if constexpr (std::is_same_v<T, PeerFollows>)
@@ -334,5 +339,7 @@ template void append_peer_item(Bytes&, const StreamAttach&);
 template void append_peer_item(Bytes&, const PeerImport&);
 template void append_peer_item(Bytes&, const PeerClientName&);
 template void append_peer_item(Bytes&, const PeerPassedOver&);
+template void append_peer_item(Bytes&, const PeerAsksMarker&);
+template void append_peer_item(Bytes&, const PeerMarker&);
 
 }  // namespace lvt::broker

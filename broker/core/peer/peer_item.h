@@ -229,9 +229,20 @@ struct PeerPassedOver {
     std::uint64_t number = 0;
 };
 
-/// In a PeerDirectReply of this name, a node says how far it has applied the metadata group's log:
-/// in its first batch, and to a node that has proposed a change.
-inline constexpr ByteView kApplied = "applied";
+/// Asks for a PeerMarker behind all that the node has sent to a closed queue. See QueueClosing.
+struct PeerAsksMarker {
+    storage::QueueUid queue;
+    std::uint64_t token = 0;
+};
+
+/// What a node knows of a queue's delayed SQS messages. The highest value of all nodes counts.
+enum class KnownDelays : std::uint8_t { unknown, none, some };
+
+struct PeerMarker {
+    storage::QueueUid queue;
+    std::uint64_t token = 0;
+    KnownDelays delayed = KnownDelays::unknown;
+};
 
 /// Type on the wire = index + 1. Sessions are those of the node that has the client. Shadows hear
 /// of the effects named here only.
@@ -242,7 +253,7 @@ using PeerItem = std::variant<
     PeerDirectReply, PeerLeads, PeerAsksShard, PeerShardState, PeerAsksMessages, PeerMessages,
     ShardPublish, PeerNeeds, ShardDeliver, Attach, PeerAttached, ShardGot, PeerFollows, NotLeader,
     PeerAckBarrier, PeerAckBarrierDone, PeerDetached, PeerRelay, StreamStart, StreamAttach,
-    PeerImport, PeerClientName, PeerPassedOver>;
+    PeerImport, PeerClientName, PeerPassedOver, PeerAsksMarker, PeerMarker>;
 
 /// The place of `Item` in PeerItem.
 template <class Item, std::size_t index = 0>

@@ -150,8 +150,6 @@ struct RemoteNode {
     Bytes name;
     /// There is a stream to it.
     bool up = false;
-    /// Its last stream has ended at this monotonic time.
-    std::optional<Milliseconds> lost_at;
     bool greeted = false;
     /// Which of its processes it is.
     std::uint64_t starts = 0;
@@ -172,10 +170,6 @@ struct RemoteNode {
     /// The size of these, without the first.
     std::uint64_t held_bytes = 0;
     std::uint64_t needed_index = 0;
-    /// Of that log, as it has said last. Nothing: it is of a version that does not say.
-    std::optional<std::uint64_t> applied_index;
-    /// It was waited for in vain to apply this, and is not waited for until it has.
-    std::uint64_t overdue_index = 0;
     /// What is wrong with one of them: the next one ends the stream.
     std::optional<Error> fault;
     AlarmState alarm;
@@ -253,12 +247,6 @@ inline void send_aside(RemoteNode& peer, MessagePool& pool, ByteView name, Bytes
     tell(
         peer,
         PeerDirectReply{std::move(text), Bytes(name), MessageBuilder::build(pool, nothing, {})});
-}
-
-/// All nodes run the same version, so every peer knows every item.
-template <class Item>
-bool knows(const RemoteNode& /*peer*/) {
-    return true;
 }
 
 /// Whose shadow a session of the peers' lane is, by its slot.
@@ -344,16 +332,10 @@ struct RemoteChannel {
     ConsumerSlot asked_slot = 0;
     /// The client does not want to know.
     bool silent = false;
-    /// The method is a deletion with a condition, which guards the removals behind it.
-    bool is_guard = false;
-    /// A close has run past an unanswered method, so an answer may not be that of the last one.
-    bool has_skipped_reply = false;
     /// The answer where the node goes down instead; null: the channel fails.
     std::unique_ptr<amqp::Method> if_lost;
     /// Where another node comes to serve the queue instead: what that one is asked. Nothing: it cannot be.
     std::optional<LaneCommand> again;
-    /// What it is answered with when the queue is gone here too.
-    std::unique_ptr<amqp::Method> when_gone;
 
     /// What its end waits for; null: nothing yet.
     RemoteWaitPtr end;
@@ -364,11 +346,6 @@ struct RemoteChannel {
         }
         return nullptr;
     }
-    template <class M>
-    bool awaits() const {
-        return asked && asked_class == M::kClassId && asked_method == M::kMethodId;
-    }
-    bool awaits_guard() const { return asked && is_guard; }
     RemoteConsumer* consumer(ConsumerSlot slot) {
         return slot < consumers.size() ? &consumers[slot] : nullptr;
     }

@@ -206,10 +206,7 @@ struct Queue {
     Bytes maker;
     /// Its overflow is one of the reject-publish kinds.
     bool refuses_when_full = false;
-    /// A deletion with if-empty has been proposed, so a new message is not safe here. It still
-    /// stores those of publishers, because a failover can cancel the deletion.
-    bool stays_empty = false;
-    /// Its last consumer has left while this node could not propose its deletion.
+    /// Its last consumer has left, and its deletion is repeated until it succeeds.
     bool awaits_auto_delete = false;
     /// This is CoreContext::elapsed() at the last declare, get or consumer.
     Milliseconds last_used{0};

@@ -63,6 +63,8 @@ struct QueueEntry {
     SessionState* owner = nullptr;
     /// The queue's deletion has been proposed to the cluster.
     bool going = false;
+    /// This node is finding out whether it may delete the queue as empty or unused.
+    bool is_judged = false;
 
     /// These exchanges have a binding to the queue, with one entry per binding.
     std::vector<Exchange*> bound_from;

@@ -66,6 +66,12 @@ void AckBarriers::resend_barriers(NodeId shard) {
     send_all();
 }
 
+void AckBarriers::give_up(NodeId shard) {
+    send_all();
+    const auto of_shard = [shard](const Barrier& one) { return one.item.shard == shard; };
+    for (const std::uint64_t number : numbers(of_shard)) finish(number, true, true);
+}
+
 void AckBarriers::send(const Barrier& barrier) {
     const PeerAckBarrier& item = barrier.item;
     detached_.send(barrier.discarded);

@@ -40,6 +40,9 @@ public:
     /// Resends the shard's barriers to its new leader. Requires that the unanswered publishes have
     /// been resent.
     void resend_barriers(cluster::NodeId shard);
+    /// Forgets all acks that the shard has not committed, because publishes before them have
+    /// failed.
+    void give_up(cluster::NodeId shard);
     /// Records an acknowledgement to a durable queue that is not replicated.
     void note_ack(const RemoteChannel::Place& place);
     /// If `peer` may have lost acknowledgements of the session stub, the client's next close gets

@@ -29,6 +29,15 @@ void ConsumerFailover::add(const ChannelKey& channel, ConsumerSlot slot) {
     moving_.push_back({channel, slot});
 }
 
+bool ConsumerFailover::is_moving(storage::QueueUid queue) const {
+    return std::ranges::any_of(moving_, [&](const Moving& one) {
+        const ChannelState* const channel = sessions_.find_channel(one.channel);
+        const RemoteConsumer* const consumer =
+            channel ? channel->remote->consumer(one.slot) : nullptr;
+        return consumer && consumer->again && consumer->queue == queue;
+    });
+}
+
 void ConsumerFailover::attach_pending() {
     next_try_ = core_.now.monotonic + kMoveRetry;
     // A consumer that attaches may lose its leader at once, and be added to the list again.

@@ -33,6 +33,8 @@ public:
     /// Attaches the consumers whose queue has a leader, and cancels those whose queue is deleted.
     /// The others keep waiting, however long their queue has no majority.
     void attach_pending();
+    /// Returns true if a consumer of the queue has yet to attach to its leader.
+    bool is_moving(storage::QueueUid queue) const;
     std::optional<Milliseconds> next_deadline() const;
 
 private:

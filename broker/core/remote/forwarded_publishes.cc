@@ -37,28 +37,10 @@ bool is_deleted(const Topology& topology, storage::QueueUid uid) {
     return uid < topology.next_queue_uid() && topology.find_entry(uid) == nullptr;
 }
 
-/// Returns true if the queue is deleted, and the message cannot count as deleted with it.
+/// The mover of a message must keep its original if the queue is deleted, unless a queue elsewhere
+/// takes the copy. Any other message counts as deleted with the queue.
 bool has_missed(const CoreContext& core, storage::QueueUid uid, const Message& message) {
-    if (!is_deleted(core.topology, uid)) return false;
-    // The mover of a message must keep its original, unless a queue elsewhere takes the copy.
-    if (message.provenance() == Provenance::moved) return true;
-    // A deletion that this node has not seen in the log may have had the condition if-empty.
-    const auto& known = core.deleted_with_contents;
-    return std::ranges::find(known, uid) == known.end();
-}
-
-/// Returns true if all queues may have passed over the original of a repeated publish.
-bool may_have_passed_over(const CoreContext& core, const ShardPublish& item) {
-    return std::ranges::all_of(item.queues, [&](storage::QueueUid uid) {
-        const Queue* const queue = core.topology.find_queue(uid);
-        return queue ? queue->stays_empty : has_missed(core, uid, *item.message);
-    });
-}
-
-/// Returns the exchange in which a message for these queues has waited, if there is one.
-Exchange* delayed_by(const std::vector<Queue*>& queues, const Message& message) {
-    if (message.provenance() != Provenance::delayed || queues.empty()) return nullptr;
-    return queues.front()->entry.vhost->find_exchange(message.exchange());
+    return message.provenance() == Provenance::moved && is_deleted(core.topology, uid);
 }
 
 }  // namespace
@@ -76,8 +58,6 @@ ForwardedPublishes::Published ForwardedPublishes::publish(
         else
             misses_queue = misses_queue || !is_deleted(core_.topology, uid);
     }
-    if (Exchange* const delaying = delayed_by(queues, *published))
-        delaying->forwarded_delays.note_arrival();
     const Origin origin = has_original(*published) ? Origin::mover : Origin::publisher;
     const Enqueued enqueued = enqueuer_.enqueue(queues, MessagePtr(published), origin);
     dead_letters_.add_rejected(enqueued);
@@ -95,7 +75,8 @@ ForwardedPublishes::Published ForwardedPublishes::publish(
         shards_.is_news(item.shard, from, item.mark, core_.commits.messages_added());
     if (!is_news && !writes_table(core_.topology, item)) {
         if (shards_.was_accepted(item.shard, from, item.mark)) return {Acceptance::taken, true};
-        if (may_have_passed_over(core_, item)) return {Acceptance::passed_over, true};
+        const auto misses = [&](auto uid) { return has_missed(core_, uid, *item.message); };
+        if (std::ranges::all_of(item.queues, misses)) return {Acceptance::passed_over, true};
         // The log records only the last rejection, so a full queue may have rejected the original.
         std::vector<Queue*> may_have_rejected;
         for (const storage::QueueUid uid : item.queues) {

@@ -33,9 +33,8 @@ std::optional<storage::Seq> seq_of(
     return queue && queue->replicated ? std::optional(unacked->entry.seq) : std::nullopt;
 }
 
-bool is_get(const LaneCommand& command) {
-    const auto* const perform = std::get_if<Perform>(&command);
-    return perform && std::holds_alternative<amqp::BasicGet>(*perform->method);
+bool is_method(const LaneCommand& command) {
+    return std::holds_alternative<Perform>(command) || std::holds_alternative<Consume>(command);
 }
 
 /// The slot of a new consumer may only hold one that BasicMethods::free_slot is meant to replace.
@@ -164,11 +163,10 @@ Result<void> ForwardedSessions::handle(RemoteNode& peer, CloseSession& item) {
 
 void ForwardedSessions::end_forwarded(SessionId id) {
     if (std::exchange(slots_[id.slot].ended, true)) return;
-    // The close would run a waiting basic.get, whose message no client would receive.
-    if (SessionState* const forwarded = sessions_.find(sessions_.forwarded_lane(), id)) {
-        for (const auto& [number, channel] : forwarded->channels)
-            std::erase_if(channel->deferred, is_get);
-    }
+    // The client's node has given up the methods that still wait, and has reported or repeated
+    // them.
+    if (SessionState* const forwarded = sessions_.find(sessions_.forwarded_lane(), id))
+        sessions_.drop_deferred(*forwarded, is_method);
     sessions_.perform(sessions_.forwarded_lane(), CloseSession{id, {}});
 }
 

@@ -31,21 +31,13 @@ public:
     /// channel has waited too long.
     Done wait(ChannelState& channel, const QueueEntry& queue, std::optional<LaneCommand> command);
     void wait(ChannelState& channel, LaneCommand command);
-    /// Returns true if a publish must wait, because a queue of its route has no leader.
+    /// Returns true if a publish must wait, because a queue of its route is closed or has no
+    /// leader.
     bool must_wait(const ChannelState& channel, const Route& route) const;
     /// Parks such a publish, and stops reading its connection.
-    void wait_with_publish(ChannelState& channel, LaneCommand command);
+    void wait_with_publish(ChannelState& channel, LaneCommand command, const Route& route);
     /// Returns true, and parks tx.commit, if one of the transaction's queues has no leader.
     bool wait_with_commit(ChannelState& channel);
-    /// Returns true if a channel of the connection waits for a leader, and has yet to publish.
-    bool has_waiting_publish(const SessionState& session) const;
-    /// Returns true, and parks the close, if it would discard publishes that wait for a leader.
-    /// It also waits for the acks of a commit and, if the client awaits close-ok, for a deletion or
-    /// purge with no-wait, or with a declaration or publish behind it.
-    bool wait_with_close(SessionState& session, CloseSession& command);
-    /// Runs the closes whose deletions, purges and commits have ended, or have taken too long.
-    void resume_closes();
-    std::optional<Milliseconds> next_close_deadline() const;
     /// Returns true if the channel is forwarded, and has its client's node run its method again.
     bool return_to_origin(const ChannelState& channel);
     /// Returns true, and parks `method`, if the cluster is about to delete `queue` because it is
@@ -63,8 +55,6 @@ public:
 private:
     /// `queue` is null if it has been deleted.
     bool takes_publishes(const QueueEntry* queue) const;
-    /// Returns true if the connection has a deletion, purge or commit for which its close must wait.
-    bool has_pending_method(const SessionState& session) const;
 
     CoreContext& core_;
     Sessions& sessions_;

@@ -86,7 +86,8 @@ Result<void> PublishConfirms::handle(RemoteNode& peer, PeerPublished& item) {
         peer.unanswered_bytes -= peer.unanswered.front().bytes;
         peer.unanswered.pop_front();
     }
-    while (!peer.kept.empty() && peer.kept.front().number <= item.up_to) peer.kept.pop_front();
+    for (; !peer.kept.empty() && peer.kept.front().number <= item.up_to; peer.kept.pop_front())
+        core_.answered_marks[peer.kept.front().publish.shard] = peer.kept.front().publish.mark;
     while (!peer.awaited.empty()) {
         AwaitedPublish& first = peer.awaited.front();
         if (first.number <= item.up_to) {
@@ -175,8 +176,7 @@ void PublishConfirms::lose_publishes(RemoteNode& peer) {
         auto& published = channel.remote->published;
         const auto last = std::ranges::find(published, &peer, &RemoteChannel::Published::peer);
         if (last == published.end()) return;
-        if (last->unconfirmed > peer.answered)
-            sessions_.deny_close(key_of(channel), kPublishesInDoubt);
+        if (last->unconfirmed > peer.answered) sessions_.fail_unconfirmed(key_of(channel));
         published.erase(last);
     });
     std::deque<AwaitedPublish> all = std::exchange(peer.awaited, {});

@@ -34,6 +34,7 @@ void PublishRetries::keep_own(Item item, bool refused) {
 void PublishRetries::on_committed(Ticket ticket) {
     while (!own_.empty() && own_.front().ticket <= ticket) {
         Own own = own_.pop_front();
+        core_.answered_marks[own.item.publish.shard] = own.item.publish.mark;
         if (own.item.awaited) confirms_.finish_publish(*own.item.awaited, own.refused);
     }
 }
@@ -66,7 +67,6 @@ void PublishRetries::await_leader(Item item) {
         message.mutable_get()->set_provenance(Provenance::successor);
     }
     std::deque<Waiting>& items = items_[item.publish.shard];
-    // A closing client may add a publish before the earlier ones are reclaimed from a lost leader.
     const auto place = std::ranges::upper_bound(
         items, item.publish.mark, {}, [](const Waiting& one) { return one.item.publish.mark; });
     items.insert(place, {std::move(item), core_.now.monotonic + kLeaderTimeout});
@@ -85,13 +85,12 @@ void PublishRetries::retry_pending() {
     for (auto& [shard, items] : items_) {
         const NodeId leader = core_.topology.shards().at(shard).server;
         RemoteNode* const peer = peers_.reachable(leader);
-        const bool has_leader = peer || leader == core_.node.id;
-        while (!items.empty() && (has_leader || items.front().until <= core_.now.monotonic)) {
+        while (!items.empty() && (peer || leader == core_.node.id)) {
             Item item = std::move(items.front().item);
             items.pop_front();
             // The next leader cannot tell whether a full queue has rejected a drain's import, whose
             // connection must then end. It can for a redrive.
-            if (!has_leader || (item.publish.is_checked_import && item.unconfirmed))
+            if (item.publish.is_checked_import && item.unconfirmed)
                 abandon(item);
             else if (peer)
                 retry(*peer, item);
@@ -100,6 +99,19 @@ void PublishRetries::retry_pending() {
         }
     }
     std::erase_if(items_, [](const auto& one) { return one.second.empty(); });
+}
+
+std::vector<NodeId> PublishRetries::overdue_shards() const {
+    std::vector<NodeId> shards;
+    for (const auto& [shard, items] : items_)
+        if (items.front().until <= core_.now.monotonic) shards.push_back(shard);
+    return shards;
+}
+
+void PublishRetries::give_up(NodeId shard) {
+    for (const auto& [id, peer] : peers_.all()) reclaim(*peer, shard);
+    if (auto items = items_.extract(shard))
+        for (Waiting& waiting : items.mapped()) abandon(waiting.item);
 }
 
 std::optional<Milliseconds> PublishRetries::next_deadline() const {
@@ -137,6 +149,7 @@ void PublishRetries::retry_here(Item& item) {
 }
 
 void PublishRetries::abandon(Item& item) {
+    core_.answered_marks[item.publish.shard] = item.publish.mark;
     if (item.awaited) confirms_.finish_publish(*item.awaited, true);
     if (item.unconfirmed) sessions_.fail_unconfirmed(*item.unconfirmed);
 }

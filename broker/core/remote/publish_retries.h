@@ -59,8 +59,12 @@ public:
     void reclaim(RemoteNode& peer, cluster::NodeId shard);
     /// Keeps the publish, which has its number, until its shard has a leader.
     void await_leader(Item item);
-    /// Retries the publishes whose shard has a leader, and nacks those that have timed out.
+    /// Retries the publishes whose shard has a leader.
     void retry_pending();
+    /// Returns the shards whose oldest publish has waited too long for a leader.
+    std::vector<cluster::NodeId> overdue_shards() const;
+    /// Fails all publishes to the shard that another node has yet to answer.
+    void give_up(cluster::NodeId shard);
     /// Returns true if the shard has pending retries, which new publishes must wait for.
     bool holds(cluster::NodeId shard) const { return items_.contains(shard); }
     std::optional<Milliseconds> next_deadline() const;

@@ -2,7 +2,6 @@
 
 #include "broker/core/context/flow_control.h"
 #include "broker/core/context/peers.h"
-#include "broker/core/context/removals.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/delivery/successors.h"
 #include "broker/core/message/stream_offset.h"
@@ -25,23 +24,6 @@ namespace {
 /// may refer to an earlier consumer until it sends consume-ok.
 bool is_current_consumer(const RemoteChannel& remote, const RemoteNode& peer, ConsumerSlot slot) {
     return remote.consumes_at(slot) == &peer && !remote.asks_to_consume(&peer, slot);
-}
-
-/// Returns true if only the connection's close awaits the forwarded method.
-bool is_awaited_only_by_close(const ChannelState& channel) {
-    return channel.remote->silent && awaits_only_close(*channel.session);
-}
-
-/// Gives up the session's methods at `peer` that only its close awaits. Returns true if it had any.
-bool skip_unawaited(SessionState& session, const RemoteNode& peer) {
-    bool has_any = false;
-    for (const auto& [id, channel] : session.channels) {
-        if (!channel->remote || channel->remote->asked != &peer) continue;
-        if (!is_awaited_only_by_close(*channel)) continue;
-        channel->remote->again.reset();
-        has_any = true;
-    }
-    return has_any;
 }
 
 void note_stream_delivery(RemoteConsumer& consumer, const Deliver& delivery) {
@@ -161,12 +143,6 @@ Result<void> RemoteAnswers::handle(RemoteNode& peer, NotLeader& item) {
     if (!channel || channel->remote->asked != &peer) return {};
     RemoteChannel& remote = *channel->remote;
     if (!remote.again) return fail_asked(*channel), Result<void>();
-    // The last method may have run, and only a declaration can safely run twice.
-    if (remote.has_skipped_reply && !method_as<amqp::QueueDeclare>(*remote.again)) {
-        remote.asked = nullptr;
-        sessions_.resume(*channel);
-        return {};
-    }
     if (const auto* const consume = std::get_if<Consume>(&*remote.again))
         remote.consumers[consume->slot] = {};
     ask_next_leader(*channel);
@@ -184,15 +160,6 @@ Result<void> RemoteAnswers::handle(RemoteNode& peer, Reply& item) {
     if (std::holds_alternative<amqp::BasicQosOk>(*item.method)) return {};
     ChannelState* const channel = client_of(peer, item.session, item.channel);
     if (!channel || channel->remote->asked != &peer) return {};
-    RemoteChannel& remote = *channel->remote;
-    if (std::holds_alternative<amqp::QueueDeleteOk>(*item.method) &&
-        core_.topology.find_entry(remote.asked_queue)) {
-        // The reply waits until this node has applied the deletion, or the client could still see
-        // the queue.
-        remote.when_gone = std::move(item.method);
-        awaiting_gone_.push_back(key_of(*channel));
-        return {};
-    }
     answer_asked(*channel, std::move(item.method));
     return {};
 }
@@ -200,21 +167,9 @@ Result<void> RemoteAnswers::handle(RemoteNode& peer, Reply& item) {
 void RemoteAnswers::answer_asked(ChannelState& channel, std::unique_ptr<amqp::Method> method) {
     SessionState& session = *channel.session;
     channel.remote->asked = nullptr;
-    channel.advanced_at = core_.now.monotonic;
     if (!channel.remote->silent)
         core_.effects(session.lane).push_back(Reply{session.id, channel.id, std::move(method)});
     sessions_.resume(channel);
-}
-
-void RemoteAnswers::answer_gone() {
-    for (const ChannelKey& key : std::exchange(awaiting_gone_, {})) {
-        ChannelState* const channel = sessions_.find_channel(key);
-        if (!channel || !channel->remote->when_gone) continue;
-        if (core_.topology.find_entry(channel->remote->asked_queue))
-            awaiting_gone_.push_back(key);
-        else
-            answer_asked(*channel, std::move(channel->remote->when_gone));
-    }
 }
 
 Result<void> RemoteAnswers::handle(RemoteNode& peer, ChannelFailed& item) {
@@ -225,11 +180,6 @@ Result<void> RemoteAnswers::handle(RemoteNode& peer, ChannelFailed& item) {
     ChannelState* const channel = sessions_.find_channel(found->second.key);
     stub->channels.erase(found);
     if (!channel) return {};
-    if (channel->remote->asked == &peer && is_awaited_only_by_close(*channel)) {
-        channel->remote->again.reset();
-        lose_place(peer, key_of(*channel));
-        return {};
-    }
     std::erase_if(channel->remote->places, [&](const auto& place) { return place.peer == &peer; });
     if (!channel->session->closing) sessions_.fail(*channel, std::move(*item.error));
     return {};
@@ -242,8 +192,9 @@ Result<void> RemoteAnswers::handle(RemoteNode& peer, SessionFailed& item) {
     if (stub->closing) return {};
     SessionState* const session = sessions_.find(stub->lane, stub->client);
     // connection_forced means that the node is stopping. Any other error is the client's fault.
-    if (session && !session->closing && item.error->code != ReplyCode::connection_forced &&
-        !skip_unawaited(*session, peer)) {
+    if (session && !session->closing && item.error->code != ReplyCode::connection_forced) {
+        if (session->leaving_since)
+            sessions_.deny_close({stub->lane, stub->client, {}}, kCommandsDropped);
         session->closing = true;
         core_.effects(session->lane).push_back(SessionFailed{session->id, std::move(item.error)});
         return {};
@@ -377,8 +328,7 @@ void RemoteAnswers::lose_place(RemoteNode& peer, const ChannelKey& key) {
         if (remote.consumers[slot].cancel() && !is_asked)
             out.push_back(ConsumerCancelled{key.session, key.channel, slot});
     }
-    // With `when_gone` set, the queue is deleted there, and the deletion will arrive here too.
-    if (remote.asked != &peer || remote.when_gone) return;
+    if (remote.asked != &peer) return;
     if (remote.if_lost) return answer_asked(*channel, std::move(remote.if_lost));
     if (remote.again && !channel->session->closing) return ask_next_leader(*channel);
     fail_asked(*channel);
@@ -386,20 +336,6 @@ void RemoteAnswers::lose_place(RemoteNode& peer, const ChannelKey& key) {
 
 void RemoteAnswers::fail_asked(ChannelState& channel) {
     RemoteChannel& remote = *channel.remote;
-    if (is_awaited_only_by_close(channel)) {
-        const bool is_lost = !remote.asked->up;
-        // A node that hangs may still run the deletion when it continues.
-        if (is_lost && remote.awaits<amqp::QueueDelete>())
-            sessions_.deny_close(key_of(channel), kRemovalInDoubt);
-        // A script may guard its removals with a condition, or with an exclusive consumer.
-        if (remote.is_guard || remote.awaits<amqp::BasicConsume>()) {
-            if (is_lost)
-                sessions_.drop_removals(channel);
-            else
-                std::erase_if(channel.deferred, may_remove_messages);
-        }
-        return answer_asked(channel, nullptr);
-    }
     const QueueEntry* const queue = core_.topology.find_entry(remote.asked_queue);
     AmqpError error =
         queue ? peers_.unreachable(*queue) : AmqpError{ReplyCode::not_found, "the queue is gone"};

@@ -34,8 +34,6 @@ public:
     Result<void> handle(RemoteNode& peer, ShardGot& item);
     Result<void> handle(RemoteNode& peer, NotLeader& item);
     Result<void> handle(RemoteNode& peer, Reply& item);
-    /// Sends queue.delete-ok for the queues whose deletion this node has applied by now.
-    void answer_gone();
     Result<void> handle(RemoteNode& peer, ChannelFailed& item);
     Result<void> handle(RemoteNode& peer, SessionFailed& item);
     Result<void> handle(RemoteNode& peer, ChannelClosed& item);
@@ -69,8 +67,6 @@ private:
     LeaderWait& leader_wait_;
     AckBarriers& ack_barriers_;
     ConsumerFailover& consumer_failover_;
-    /// The channels that have deleted a remote queue which this node's topology still has.
-    std::vector<ChannelKey> awaiting_gone_;
 };
 
 }  // namespace lvt::broker

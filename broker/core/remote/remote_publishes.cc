@@ -34,19 +34,6 @@ RemoteWaitPtr part_of(const RemoteWaitPtr& transaction) {
     return wait;
 }
 
-/// Returns true if this process has led the queue of a delayed SQS message since its creation. All
-/// its delayed messages have then passed through this process.
-bool has_always_led(VirtualHost& vhost, const Message& message) {
-    const QueueEntry* const queue = vhost.find_queue(message.routing_key());
-    return queue && queue->here && queue->here->served_since == 0;
-}
-
-/// Just after a start or a change of leader, a follower's count of delayed messages may be too low.
-bool is_known_empty(const CoreContext& core, const Exchange& delaying) {
-    const Milliseconds lag(ForwardedDelays::kLagMaxMs);
-    return core.now.monotonic >= core.leaders_changed_at + lag && delaying.messages_delayed() == 0;
-}
-
 /// Confirms the publish when the node answers the last publish that was sent to it.
 void confirm_across(RemoteNode& peer, const AwaitedPublish::Run& confirm, bool is_transient) {
     if (!peer.awaited.empty()) {
@@ -91,8 +78,7 @@ struct RemotePublishes::Parts {
     std::size_t count() const {
         const auto homes = std::ranges::count_if(
             peers, [](const RemoteNode* peer) { return !peer->outgoing.queues.empty(); });
-        return led_here.size() + led_elsewhere.size() + leaderless.size() +
-               static_cast<std::size_t>(homes);
+        return led_here.size() + led_elsewhere.size() + static_cast<std::size_t>(homes);
     }
 
     MessagePtr message;
@@ -107,8 +93,6 @@ struct RemotePublishes::Parts {
     bool may_be_successor = false;
     ToShards led_here;
     ToShards led_elsewhere;
-    /// See ChannelState::leaves_publishes_to_retries.
-    ToShards leaderless;
     Nodes peers;
     /// Those of `peers` that store the message in a queue that is not replicated.
     Nodes storing;
@@ -119,10 +103,8 @@ struct RemotePublishes::Parts {
     /// An unreplicated queue of this node has taken the message.
     bool is_taken_here = false;
     bool refused = false;
-    /// A replicated queue has no leader.
-    bool misses_leader = false;
-    /// The only node of a queue that would store the message is down.
-    bool misses_owner = false;
+    /// A queue that would store the message has no leader, or its only node is down.
+    bool has_failed = false;
 };
 
 bool RemotePublishes::publish(
@@ -143,7 +125,7 @@ bool RemotePublishes::publish(
     const bool stored = add_here(parts, route, enqueued);
     for (const QueueEntry* const queue : route.elsewhere)
         if (!enqueued.is_withheld) add_elsewhere(parts, channel, *queue);
-    const bool reached = !route.queues.empty() || !parts.peers.empty() || !parts.leaderless.empty();
+    const bool reached = !route.queues.empty() || !parts.peers.empty();
     if (!reached) report_unroutable(core_, channel, message, command.mandatory);
     // A message that has missed only transient queues is not lost if those have died.
     const bool may_be_dead = !reached && !parts.refused && !parts.is_import;
@@ -183,11 +165,11 @@ bool RemotePublishes::publish(
         nack_publish(core_, channel, seqno);
     else if (seqno && count == 0)
         confirm_publish(core_, channel, seqno, stored);
+    if (stored) note_unstored(channel, {core_.node.id, channel.last_ticket.value()});
+    if (parts.has_failed) sessions_.order().lose_running(sender_of(channel));
     // Without a nack or a basic.return, only the end of its connection tells the client of a loss.
-    if (parts.loss_ends_connection() && (reached || !command.mandatory)) {
-        if (parts.misses_leader) sessions_.fail_unconfirmed(key_of(channel));
-        if (parts.misses_owner) sessions_.deny_close(key_of(channel), kPublishesInDoubt);
-    }
+    if (parts.has_failed && parts.loss_ends_connection() && (reached || !command.mandatory))
+        sessions_.fail_unconfirmed(key_of(channel));
     dead_letters_.add_rejected(enqueued);
     return !refused;
 }
@@ -216,13 +198,11 @@ void RemotePublishes::add_elsewhere(
     const bool stores = parts.is_import || (queue.persistent && parts.message->persistent());
     // The publish must not overtake earlier ones that wait for a retry.
     if (!peer || (queue.replicated && retries_.holds(queue.home))) {
-        if (queue.replicated && channel.leaves_publishes_to_retries)
-            return parts.add(parts.leaderless, queue);
         // The publish is nacked, so that the queue lacks no confirmed message when its node
         // returns.
         parts.refused |= queue.persistent;
         if (!queue.persistent) parts.missed_node = queue.home;
-        (queue.replicated ? parts.misses_leader : parts.misses_owner) |= stores;
+        parts.has_failed |= stores;
         if (core_.observer) core_.observer->on_refused(queue, *parts.message, "unavailable");
         return;
     }
@@ -230,13 +210,6 @@ void RemotePublishes::add_elsewhere(
         if (std::ranges::find(nodes, peer) == nodes.end()) nodes.push_back(peer);
     };
     add_once(parts.peers);
-    if (Exchange* const delaying = queue.delays_for)
-        delaying->forwarded_delays.add(
-            due_at_ms(*parts.message),
-            core_.wall_ms(),
-            core_.leaders_changed_at,
-            has_always_led(*channel.session->vhost, *parts.message) ||
-                is_known_empty(core_, *delaying));
     // An import or a redrive has one queue, so its publish is the next one to this node.
     if (parts.is_checked(queue))
         tell(
@@ -257,6 +230,7 @@ void RemotePublishes::send_parts(
         parts.loss_ends_connection() ? std::optional(key) : std::nullopt;
     const auto to_keep = [&](ShardPublish& publish) {
         (void)await_ack_barrier(core_, channel, publish.shard);
+        note_unstored(channel, {publish.shard, publish.mark});
         PublishRetries::Item item{std::move(publish), std::nullopt, unconfirmed};
         if (wait) {
             ++wait->awaited;
@@ -266,18 +240,14 @@ void RemotePublishes::send_parts(
         }
         return item;
     };
-    const std::size_t copies =
-        parts.leaderless.size() + parts.led_elsewhere.size() + parts.storing.size();
+    const std::size_t copies = parts.led_elsewhere.size() + parts.storing.size();
     core_.disk.charge_sent(copies * parts.message->charge());
     for (ShardPublish& publish : parts.led_here) retries_.keep_own(to_keep(publish));
-    for (ShardPublish& publish : parts.leaderless) {
-        publish.mark = retries_.next_mark(publish.shard);
-        retries_.await_leader(to_keep(publish));
-    }
     for (ShardPublish& publish : parts.led_elsewhere) {
         publish.mark = retries_.next_mark(publish.shard);
         RemoteNode& peer = *peers_.all().at(core_.topology.shards().at(publish.shard).server);
         (void)await_ack_barrier(core_, channel, publish.shard);
+        note_unstored(channel, {publish.shard, publish.mark});
         send_to_shard(peer, std::move(publish), unconfirmed);
         if (wait) await_last_publish(peer, wait);
     }
@@ -292,6 +262,7 @@ void RemotePublishes::send_parts(
             if (wait) await_last_publish(*peer, wait, is_transient);
         }
         const bool stores = std::ranges::find(parts.storing, peer) != parts.storing.end();
+        if (stores) note_unstored(channel, {peer->id, peer->published});
         note_published(
             flow_control_, channel, *peer, !has_own, stores && parts.loss_ends_connection());
         if (seqno) confirm_across(*peer, confirm, is_transient);

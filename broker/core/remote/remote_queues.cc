@@ -99,20 +99,9 @@ void RemoteQueues::await_answer(
     remote.asked_method = M::kMethodId;
     remote.asked_slot = 0;
     remote.silent = silent;
-    remote.is_guard = false;
     remote.if_lost.reset();
     remote.again.reset();
-    remote.when_gone.reset();
     sessions_.pause(channel);
-}
-
-bool RemoteQueues::skip_if_lost(ChannelState& channel, const QueueEntry& queue, bool is_guard) {
-    const SessionState& session = *channel.session;
-    if (queue.replicated || !awaits_only_close(session) ||
-        !peers_.was_lost_since(queue.server, *session.leaving_since))
-        return false;
-    if (is_guard) sessions_.drop_removals(channel);
-    return true;
 }
 
 template <class M>
@@ -126,19 +115,8 @@ Done RemoteQueues::forward_method(
         if constexpr (requires { same.no_wait; }) same.no_wait = silent;
         again = perform_again(channel, std::move(same));
     }
-    bool is_guard = false;
-    if constexpr (std::is_same_v<M, amqp::QueueDelete>)
-        is_guard = method.if_empty || method.if_unused;
-    if (!place && silent && skip_if_lost(channel, queue, is_guard)) {
-        if constexpr (std::is_same_v<M, amqp::QueuePurge>)
-            sessions_.deny_close(key_of(channel), kNotPurged);
-        else if constexpr (std::is_same_v<M, amqp::QueueDelete>)
-            sessions_.deny_close(key_of(channel), kNotDeleted);
-        return {};
-    }
     if (!place) return leader_wait_.wait(channel, queue, std::move(again));
     await_answer<M>(channel, *place->peer, queue.uid, silent);
-    channel.remote->is_guard = is_guard;
     send_method(*place, std::move(method));
     channel.remote->again = std::move(again);
     return {};
@@ -196,7 +174,6 @@ Done RemoteQueues::consume(ChannelState& channel, const QueueEntry& queue, const
             command.slot,
             std::make_unique<amqp::BasicConsume>(*command.method)};
     }
-    if (!place && command.method->no_wait && skip_if_lost(channel, queue, true)) return {};
     if (!place) return leader_wait_.wait(channel, queue, std::move(again));
     auto method = std::make_unique<amqp::BasicConsume>(*command.method);
     method->queue = queue.name;

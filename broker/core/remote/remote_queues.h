@@ -73,9 +73,6 @@ private:
     template <class M>
     void await_answer(
         ChannelState& channel, RemoteNode& peer, storage::QueueUid queue, bool silent);
-    /// Returns true if a method with no-wait is skipped, because its queue's node was lost only
-    /// while the connection's close waited. An error would drop the commands for other nodes.
-    bool skip_if_lost(ChannelState& channel, const QueueEntry& queue, bool is_guard);
     /// Runs the method in the session stub at the queue's node. `silent` suppresses the reply.
     template <class M>
     Done forward_method(ChannelState& channel, const QueueEntry& queue, M method, bool silent);

@@ -94,7 +94,6 @@ void ShardLeadership::update_role() {
         (void)group_.submit_barrier(replica_.now_ms());
         return replica_.handle_output();
     }
-    if (has_predecessor() && !listener_.fence_earlier_leaders(replica_.id(), term)) return;
     if (replica_.seen() != last) return;
     replica_.write_all_committed();
     opening_term_ = term;

@@ -10,9 +10,6 @@ namespace lvt::broker {
 /// Tells the rest of the core when this node gains or loses the leadership of a shard.
 class ShardListener {
 public:
-    /// Returns false while the shard must stay closed, because an earlier leader could still delete
-    /// one of its queues as unused or empty. It is called again at each heartbeat and definition.
-    virtual bool fence_earlier_leaders(cluster::NodeId shard, cluster::Term term) = 0;
     /// This node now leads the shard, and its records have all committed entries.
     virtual void on_shard_gained(cluster::NodeId shard, cluster::Term term) = 0;
     /// Another node may lead the shard by now. Uncommitted entries may be lost.

@@ -123,11 +123,6 @@ amqp::AmqpResult<void> check_new_exchange(
     return {};
 }
 
-bool could_reach_limit(const Topology& topology, const ResourceLimits& limits, std::size_t more) {
-    return (limits.queues && count_all_queues(topology) + more >= *limits.queues) ||
-           (limits.exchanges && count_all_exchanges(topology) + more >= *limits.exchanges);
-}
-
 Bytes exceeded_limit(
     const Topology& topology, const ResourceLimits& limits,
     const std::vector<MetadataCommand>& commands) {

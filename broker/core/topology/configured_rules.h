@@ -21,8 +21,6 @@ amqp::AmqpResult<void> check_new_queue(
 amqp::AmqpResult<void> check_new_exchange(
     const Topology& topology, const ResourceLimits& limits, ByteView vhost, ByteView name,
     ByteView type);
-/// Returns true if that many more queues, or that many more exchanges, would reach their limit.
-bool could_reach_limit(const Topology& topology, const ResourceLimits& limits, std::size_t more);
 /// Returns which limit the new objects among `commands` would exceed, or an empty string.
 Bytes exceeded_limit(
     const Topology& topology, const ResourceLimits& limits,

@@ -6,7 +6,6 @@
 #include "broker/core/matching/topic_trie.h"
 #include "broker/core/message/message.h"
 #include "broker/core/queue/memory_share.h"
-#include "broker/core/topology/forwarded_delays.h"
 #include "protocol/amqp/table.h"
 #include "protocol/base/string_hash.h"
 
@@ -69,7 +68,6 @@ public:
     MemoryShare memory;
     /// Counts the waiting messages that this node has, as a leader or as a follower.
     std::uint64_t messages_delayed() const;
-    ForwardedDelays forwarded_delays;
     bool durable = false;
     bool auto_delete = false;
     bool internal = false;

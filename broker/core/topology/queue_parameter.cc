@@ -1,5 +1,7 @@
 #include "broker/core/topology/queue_parameter.h"
 
+#include "protocol/base/parse_number.h"
+
 #include <array>
 #include <charconv>
 #include <string>
@@ -30,6 +32,18 @@ std::optional<QueueParameterName> read_queue_parameter_name(ByteView global_name
         return QueueParameterName{parameter, storage::QueueUid(uid)};
     }
     return std::nullopt;
+}
+
+constexpr ByteView kClosingPrefix("\0closed\0", 8);
+
+Bytes closing_name(storage::QueueUid queue) {
+    return Bytes(kClosingPrefix) + std::to_string(queue.value());
+}
+
+std::optional<storage::QueueUid> read_closing_name(ByteView global_name) {
+    if (!global_name.starts_with(kClosingPrefix)) return std::nullopt;
+    global_name.remove_prefix(kClosingPrefix.size());
+    return storage::QueueUid(parse_number<std::uint64_t>(global_name).value_or(0));
 }
 
 }  // namespace lvt::broker

@@ -31,4 +31,10 @@ struct QueueParameterName {
 /// Reverses queue_parameter_name(). Returns nothing for any other parameter.
 std::optional<QueueParameterName> read_queue_parameter_name(ByteView global_name);
 
+/// This hidden global parameter exists while the queue is closed. All nodes have it, also for an
+/// unreplicated queue. Its value is ClosedQueue::token.
+Bytes closing_name(storage::QueueUid queue);
+/// Reverses closing_name(). Returns nothing for any other parameter.
+std::optional<storage::QueueUid> read_closing_name(ByteView global_name);
+
 }  // namespace lvt::broker

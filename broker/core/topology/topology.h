@@ -123,9 +123,8 @@ public:
     void note_voters(cluster::NodeId shard, const std::vector<cluster::NodeId>& voters);
     /// Until when no other node serves it. False: this one may have gone on all the time.
     bool note_surely_served(cluster::NodeId shard, Milliseconds until, Milliseconds now);
-    void note_attaching(cluster::NodeId shard, bool attaching, bool awaits_consumers) {
+    void note_attaching(cluster::NodeId shard, bool attaching) {
         shards_.at(shard).attaching = attaching;
-        shards_.at(shard).awaits_consumers = awaits_consumers;
     }
     /// This node's commits hold the shard's log up to `index`.
     void note_shard(cluster::NodeId shard, std::uint64_t index) {

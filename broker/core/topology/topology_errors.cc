@@ -55,14 +55,13 @@ AmqpError no_leader_error(const QueueEntry& queue) {
         fmt::format("queue '{}' in vhost '{}' {}", queue.name, queue.vhost->name(), kNoLeaderText)};
 }
 
-AmqpError no_majority_error() {
-    return {
-        ReplyCode::precondition_failed,
-        "the cluster has no majority: the change cannot be committed now"};
+AmqpError no_verdict_error() {
+    return {ReplyCode::precondition_failed, "the cluster could not judge the queue in time"};
 }
 
 bool lacks_majority(const AmqpError& error) {
-    return error.text == no_majority_error().text || error.text.ends_with(kNoLeaderText);
+    return error.code == ReplyCode::connection_forced || error.text == no_verdict_error().text ||
+           error.text.ends_with(kNoLeaderText);
 }
 
 Bytes without_line_ends(ByteView name) {

@@ -17,8 +17,8 @@ amqp::AmqpError locked(const QueueEntry& queue);
 amqp::AmqpError home_is_down(const QueueEntry& queue, ByteView home);
 /// Of a replicated one: nobody has a majority.
 amqp::AmqpError no_leader_error(const QueueEntry& queue);
-/// Returns the error for a change of the definitions that no majority has committed in time.
-amqp::AmqpError no_majority_error();
+/// Returns the error for a conditional deletion that has got no verdict in time.
+amqp::AmqpError no_verdict_error();
 /// Returns whether a majority was missing, so that the same request may succeed later. AMQP has no
 /// reply code for that.
 bool lacks_majority(const amqp::AmqpError& error);

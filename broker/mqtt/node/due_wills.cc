@@ -1,7 +1,7 @@
 #include "broker/mqtt/node/due_wills.h"
 
 #include "broker/core/api/tables.h"
-#include "broker/core/definitions/lost_queues.h"
+#include "broker/core/definitions/service_list.h"
 #include "broker/core/queue/key_table.h"
 #include "broker/mqtt/mapping/message_mapping.h"
 #include "protocol/amqp/properties.h"

@@ -1,6 +1,6 @@
 // OwnWills keeps the records of the wills of this node's connections in the session table.
 //
-// A record names the token of this process (core/definitions/lost_queues.h). Once that token is
+// A record names the token of this process (core/definitions/service_list.h). Once that token is
 // gone, the table's leader publishes the will. If this process is still alive then, it ends the
 // connection, so that the client connects again and does not stay marked as offline.
 #pragma once

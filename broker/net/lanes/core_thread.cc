@@ -223,6 +223,7 @@ void CoreThread::tell_cluster(TurnOutput& output) const {
     if (output.group_stored) cluster_->group_stored(*output.group_stored);
     if (output.checkpoint_wanted) cluster_->checkpoint();
     if (!output.group_messages.empty()) cluster_->send_to_groups(output.group_messages);
+    for (const cluster::NodeId node : output.expelled) cluster_->on_expelled(node);
 }
 
 void CoreThread::perform(StoreRequest& request) {

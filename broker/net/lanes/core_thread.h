@@ -75,6 +75,7 @@ public:
         std::function<void(std::uint64_t ticket)> group_stored;
         std::function<void()> checkpoint;
         std::function<void(std::vector<GroupMessage>&)> send_to_groups;
+        std::function<void(cluster::NodeId)> on_expelled;
     };
     /// Before start(), where the broker belongs to a cluster.
     void set_cluster(ClusterSink sink) { cluster_ = std::move(sink); }

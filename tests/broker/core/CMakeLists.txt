@@ -54,6 +54,8 @@ leveret_test(core_memory_test
 leveret_test(core_cluster_test
     SOURCES
         definitions/cluster_changes_test.cc
+        definitions/queue_closing_test.cc
+        definitions/service_test.cc
         delivery/deduplication_memory_test.cc
         delivery/deduplication_moves_test.cc
         delivery/deduplication_test.cc
@@ -66,11 +68,8 @@ leveret_test(core_cluster_test
         remote/space_simulation_test.cc
         remote/remote_queue_test.cc
         failover/attempts_failover_test.cc
-        failover/exited_publish_test.cc
-        failover/exited_script_test.cc
         failover/full_queue_failover_test.cc
         failover/late_deletion_test.cc
-        failover/pipelined_close_test.cc
         failover/queue_reset_test.cc
         failover/random_scripts_test.cc
         failover/waiting_deletion_test.cc
@@ -79,6 +78,7 @@ leveret_test(core_cluster_test
         failover/shard_failover_test.cc
         failover/transaction_failover_test.cc
         failover/waiting_close_test.cc
+        methods/held_acks_test.cc
         methods/large_transaction_test.cc
         methods/logins_test.cc
         methods/mqtt_sessions_test.cc
@@ -100,6 +100,7 @@ leveret_test(core_simulation_test
         commit/rocks_restart_test.cc
         failover/differential_test.cc
         failover/job_chain_test.cc
+        failover/rule_simulation_test.cc
         failover/shard_simulation_test.cc
         methods/random_methods_test.cc
         replication/backup_simulation_test.cc
@@ -113,6 +114,7 @@ leveret_test(core_simulation_test
         JobChainSimulation.NoChangeOfLeaderEndsAChain
         RestartSimulation.AQueueHoldsWhatItHeld
         RocksRestart.TheStoreAndTheJournalHaveAllThatLives
+        RuleSimulation.LosesNoJobAndNoConfirmedMessage
         ShardSimulation.KeepsItsPromises)
 leveret_test(core_unit_test
     SOURCES

@@ -1,6 +1,6 @@
 // Real MQTT sessions in the simulated cluster, through crashes, stops, hangs and partitions. The
 // ledger is what the devices have sent and were told.
-#include "broker/core/definitions/lost_queues.h"
+#include "broker/core/definitions/service_list.h"
 #include "tests/broker/core/support/sim_cluster.h"
 #include "tests/broker/mqtt/sim_devices.h"
 #include "tests/storage/seeds.h"
@@ -171,13 +171,11 @@ private:
             if (other != node && !cluster_.joined(node, other)) cluster_.join(node, other);
     }
 
-    /// This is what FailureResponse does at the leader of the cluster.
+    /// This is what the leader of the cluster does.
     void report_lost(std::size_t node, ClusterNode process) {
-        const std::size_t survivor = (node + 1) % kNodes;
-        const Topology& topology = cluster_.node(survivor).core().topology();
-        mqtt_[survivor]->administer(
-            ChangeDefinitions{delete_transient_queues(topology, process), {}},
-            [](const AdminReply&) {});
+        SimBroker& survivor = cluster_.node((node + 1) % kNodes);
+        survivor.core().expel(process, survivor.clock().now());
+        survivor.end_turn();
     }
 
     void check_numbers() {

@@ -44,13 +44,14 @@ protected:
     void publish_during_deletion(SimSender& sender, const Bytes& queue) {
         const VirtualHost& vhost = *cluster_.node(0).core().topology().find_vhost("/");
         ASSERT_TRUE(vhost.find_queue(queue) && vhost.find_queue(queue)->here);
-        cluster_.hold_metadata(0, true);
+        // The queue stays closed, because this node sends no marker.
+        cluster_.hold_metadata(2, true);
         administer(RemoveQueue{"/", queue, true, false});
-        ASSERT_TRUE(vhost.find_queue(queue)->going);
+        ASSERT_TRUE(vhost.find_queue(queue)->is_judged);
         ++sender.limit;
         run(sender, GetParam());
-        cluster_.hold_metadata(0, false);
-        cluster_.advance(100ms);
+        cluster_.hold_metadata(2, false);
+        cluster_.advance(500ms);
     }
 };
 

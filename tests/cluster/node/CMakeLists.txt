@@ -12,6 +12,7 @@ leveret_test(cluster_node_test
         formation_message_test.cc
         formation_simulation_test.cc
         formation_test.cc
+        leases_test.cc
         membership_leave_test.cc
         membership_test.cc
         node_state_test.cc

@@ -2,8 +2,9 @@
 
 from urllib.parse import urlsplit
 
+from pika.exceptions import ConnectionClosedByBroker
 from pika.frame import Method
-from pika.spec import Basic, Queue
+from pika.spec import Basic, Channel, Queue
 
 from kit_case import LONG_MS, PERSISTENT, KitCase, request
 from leveret_broker import main
@@ -39,8 +40,8 @@ class Deletions(KitCase):
     def lose_majority(self):
         for node in (1, 2):
             self.change(node, "crash")
-        eventually(lambda: self.ask_node("GET", "/api/nodes")[1],
-                   lambda rows: sum(row["running"] for row in rows) == 1)
+        with self.assertRaisesRegex(ConnectionClosedByBroker, "majority"):
+            self.client.connection.sleep(LONG_MS / 1000)
 
     def pass_expiry(self):
         self.post("/test/clock", advance_ms=HOUR_MS * 3 // 2, timeout_ms=LONG_MS)
@@ -51,16 +52,17 @@ class Deletions(KitCase):
         self.post("/test/settle", timeout_ms=LONG_MS)
         # This change commits after any deletion that the node has proposed.
         eventually(lambda: self.ask_node("PUT", "/api/vhosts/later")[0] < 300)
+        self.client = self.channel()
 
     def assert_job_survives(self):
         self.regain_majority()
         self.assertEqual([b"job"], self.drain())
 
-    def test_an_expiry_without_a_majority_does_not_remove_later_messages(self):
+    def test_no_queue_expires_while_its_node_is_out_of_service(self):
         self.declare(EXPIRING)
+        self.publish()
         self.lose_majority()
         self.pass_expiry()
-        self.publish()
         self.assert_job_survives()
 
     def test_a_conditional_deletion_without_a_majority_fails_for_good(self):
@@ -69,8 +71,8 @@ class Deletions(KitCase):
         for condition in ("if-empty", "if-unused"):
             status, reply = self.ask_node("DELETE", f"/api/queues/%2F/jobs?{condition}=true")
             self.assertEqual(503, status, reply)
-        self.publish()
-        self.assert_job_survives()
+        self.regain_majority()
+        self.client.queue_declare("jobs", passive=True)
 
     def test_no_queue_expires_while_its_node_waits_for_the_cluster_to_start(self):
         self.declare(EXPIRING)
@@ -81,7 +83,7 @@ class Deletions(KitCase):
         self.pass_expiry()
         self.assert_job_survives()
 
-    def test_a_queue_confirms_nothing_between_if_empty_and_its_deletion(self):
+    def test_a_publish_that_precedes_the_closing_of_its_queue_prevents_the_deletion(self):
         self.declare()
         raw = self.raw()
         raw.confirm_select()
@@ -89,8 +91,9 @@ class Deletions(KitCase):
         raw.expect(20, 11)
         raw.send(Method(2, Queue.Delete(queue="jobs", if_empty=True, nowait=True)).marshal()
                  + publish_bytes("", "jobs", b"job", persistent=False, mandatory=True))
-        reply = int.from_bytes(raw.read_frame().payload[:4], "big")
-        self.assertIn(reply, (Basic.Nack.INDEX, Basic.Return.INDEX))
+        replies = {int.from_bytes(raw.read_frame().payload[:4], "big") for _ in range(2)}
+        self.assertEqual({Basic.Ack.INDEX, Channel.Close.INDEX}, replies)
+        self.assertEqual([b"job"], self.drain())
 
     def test_a_declaration_during_an_auto_deletion_creates_the_queue_again(self):
         self.declare()
@@ -122,19 +125,6 @@ class Deletions(KitCase):
         raw.send(Method(2, Basic.Cancel("t", nowait=True)).marshal()
                  + publish_bytes("amq.fanout", "", b"job"))
         raw.expect(60, 80)
-
-    def test_a_consumer_returns_to_its_auto_delete_queue_without_a_majority(self):
-        self.declare(auto_delete=True)
-        raw = self.raw()
-        raw.consume("jobs")
-        self.lose_majority()
-        raw.close()
-        self.client.queue_declare("jobs", durable=True, auto_delete=True)
-        raw = self.raw()
-        raw.consume("jobs")
-        self.regain_majority()
-        self.publish()
-        self.assertEqual(b"job", raw.read_delivery().body)
 
 
 if __name__ == "__main__":

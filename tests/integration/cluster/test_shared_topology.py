@@ -113,7 +113,7 @@ class SharedTopologyTest(ServingCase):
         self.cluster.await_ready()
         for node in self.nodes:
             self.await_listed(node, "list_queues", ["name"], [{"name": "kept"}])
-            self.assertEqual({"news"}, self.exchanges(node))
+            self.assertEqual({"news", "passing"}, self.exchanges(node))
         _, _, body = self.connect(self.nodes[0]).channel().basic_get("kept", auto_ack=True)
         self.assertEqual(b"body", body)
 
@@ -134,16 +134,17 @@ class SharedTopologyTest(ServingCase):
         channel.queue_declare("before", durable=True)
         for node in self.nodes[1:]:
             node.broker.kill()
-        with self.assertRaises(pika.exceptions.ChannelClosedByBroker) as refused:
+        with self.assertRaises(pika.exceptions.ConnectionClosedByBroker) as refused:
             channel.queue_declare("meanwhile", durable=True)
-        self.assertEqual(406, refused.exception.reply_code)
-        self.assertIn("no majority", refused.exception.reply_text)
-        again = self.connect(self.nodes[0]).channel()
-        again.confirm_delivery()
-        again.basic_publish("", "before", b"still served")
+        self.assertEqual(320, refused.exception.reply_code)
+        self.assertIn("majority", refused.exception.reply_text)
+        with self.assertRaisesRegex(pika.exceptions.AMQPConnectionError, "majority"):
+            self.connect(self.nodes[0])
         self.cluster.start(self.nodes[1:])
         self.cluster.await_ready()
-        again.queue_declare("after", durable=True)
+        await_true(lambda: "in service" in self.nodes[0].log().rpartition("leaves service")[2],
+                   self.nodes[0].log)
+        self.connect(self.nodes[0]).channel().queue_declare("after", durable=True)
         for node in self.nodes:
             await_true(lambda node=node: {"before", "after"} <= {
                 one["name"] for one in listed(node, "list_queues", "name")}, node.log)

@@ -1,11 +1,10 @@
 """A command waits for a leader or a login backend, while other nodes have the queues."""
 
-import select
 import socket
 from urllib.parse import urlsplit
 
 from pika.frame import Method
-from pika.spec import Basic, Queue
+from pika.spec import Queue
 
 from kit_case import LONG_MS, KitCase, request
 from leveret_broker import main
@@ -16,7 +15,6 @@ from polling import eventually
 from raw_amqp import RawConnection, publish_bytes
 
 GIVE_UP_S = 60
-GET_JOB = Method(1, Basic.Get(queue="jobs")).marshal()
 
 
 class Waits(KitCase):
@@ -46,29 +44,6 @@ class Waits(KitCase):
                                    None, {"Authorization": basic("guest", "guest")})[1],
                    lambda rows: sum(row["running"] for row in rows) == 1)
 
-    def test_an_expired_permission_does_not_restart_the_wait_for_a_leader(self):
-        publisher = self.raw("bob", "pw-bob")
-        publisher.confirm_select()
-        self.lose_majority()
-        publisher.send(publish_bytes("", "jobs", b"job"))
-        publisher.expect(60, 120)
-
-    def test_the_waits_of_other_clients_do_not_hold_a_publisher_back(self):
-        publisher = self.raw()
-        publisher.confirm_select()
-        self.lose_majority()
-
-        def publish_while_others_wait(queue):
-            publisher.send(publish_bytes("", queue, b"job"))
-            for _ in range(GIVE_UP_S):
-                if select.select([publisher.socket], [], [], 1)[0]:
-                    return int.from_bytes(publisher.read_frame().payload[:4], "big")
-                self.raw().send(GET_JOB)
-            self.fail(f"the publish to {queue} has got no reply")
-
-        self.assertEqual(Basic.Nack.INDEX, publish_while_others_wait("jobs"))
-        self.assertEqual(Basic.Ack.INDEX, publish_while_others_wait("nowhere"))
-
     def test_a_closed_connection_consumes_nothing_from_another_node(self):
         client, witness = self.raw("bob", "pw-bob"), self.channel(1)
         client.consume("jobs", no_ack=True)
@@ -81,14 +56,12 @@ class Waits(KitCase):
         self.service.released.set()
         self.assertEqual([b"job"], self.drain(1))
 
-    def test_a_script_that_has_exited_does_not_purge_at_the_next_leader(self):
+    def test_a_purge_that_has_failed_does_not_run_at_the_next_leader(self):
         self.fill(1, b"job")
         script = self.raw("bob", "pw-bob")
         self.lose_majority()
         script.send(Method(1, Queue.Purge(queue="jobs")).marshal())
-        eventually(lambda: self.service.count("resource"))
-        script.socket.shutdown(socket.SHUT_WR)
-        self.assertEqual(b"", script.socket.recv(1))
+        script.expect(10, 50)
         for node in (1, 2):
             self.change(node, "start")
         self.post("/test/leader", queue="jobs", timeout_ms=LONG_MS)

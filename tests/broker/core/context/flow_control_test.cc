@@ -19,7 +19,6 @@ protected:
     void perform(LaneIndex, LaneCommand&) override {}
     void on_channel_ended(ChannelState&) override {}
     void on_client_gone(SessionState&) override {}
-    bool wait_for_pipeline(ChannelState&) override { return false; }
     void on_yield(SessionState& session, bool waits) override {
         flow_control.set(session, ThrottleReason::turn, waits);
     }

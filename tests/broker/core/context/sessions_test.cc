@@ -20,7 +20,6 @@ protected:
     }
     void on_channel_ended(ChannelState&) override { ++ended; }
     void on_client_gone(SessionState&) override {}
-    bool wait_for_pipeline(ChannelState&) override { return false; }
     void on_yield(SessionState&, bool waits) override { yielded = waits; }
     Settle command(DeliveryIndex index) const {
         return {session.id, channel.id, 0, Outcome::ack, index, 1};
@@ -61,8 +60,8 @@ TEST_F(SessionsTest, CommandsWaitInOrderBehindAnAnswer) {
 }
 
 TEST_F(SessionsTest, AConnectionIsNotReadWhileACommandYields) {
-    Settle large = command(1);
-    ASSERT_TRUE(sessions.yield(channel, large) && defer(2));
+    sessions.yield(channel, command(1));
+    ASSERT_TRUE(defer(2));
     EXPECT_TRUE(yielded);
     core.client_work.begin_turn();
     sessions.resume_yielded();
@@ -70,18 +69,21 @@ TEST_F(SessionsTest, AConnectionIsNotReadWhileACommandYields) {
     EXPECT_FALSE(yielded);
 }
 
-TEST_F(SessionsTest, AParkedCloseResumesOnceAndOnlyForItsReason) {
+TEST_F(SessionsTest, AParkedCloseResumesOnceWhenItsChannelsAndProposalsAreDone) {
     SessionState& other = sessions.add(0, {4, 1});
-    sessions.park_close(session, {session.id, {}}, ParkReason::proposal);
-    sessions.park_close(other, {other.id, {}}, ParkReason::leader);
-    sessions.resume_yielded();
-    sessions.resume_closes(ParkReason::proposal, [](const ParkedClose&) { return false; });
+    other.last_proposal = 7;
+    sessions.pause(channel);
+    sessions.park_close(session, {session.id, {}});
+    sessions.park_close(other, {other.id, {}});
+    sessions.resume_closes(6);
     EXPECT_TRUE(performed.empty());
-    sessions.resume_closes(ParkReason::leader);
-    sessions.resume_closes(ParkReason::leader);
+    sessions.resume_closes(7);
+    sessions.resume_closes(7);
     EXPECT_EQ(performed, (Indexes{4}));
-    EXPECT_FALSE(sessions.oldest_close(ParkReason::leader));
-    EXPECT_EQ(sessions.oldest_close(ParkReason::proposal), core.now.monotonic);
+    sessions.resume(channel);
+    sessions.resume_closes(7);
+    EXPECT_EQ(performed, (Indexes{4, 3}));
+    EXPECT_FALSE(sessions.next_close_check());
 }
 
 TEST_F(SessionsTest, AFailedChannelAnswersTheCloseThatWaited) {

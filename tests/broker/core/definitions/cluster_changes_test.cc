@@ -5,7 +5,8 @@
 namespace lvt::broker {
 namespace {
 
-constexpr Milliseconds kOtherNodesTimeout{1000};
+/// A lease lasts this long on a slow clock.
+constexpr Milliseconds kLongestLease{3340};
 
 class ChangeOfDefinitions : public RemoteQueueTest {
 protected:
@@ -58,9 +59,9 @@ TEST_P(ChangeOfDefinitions, WaitsOnceForANodeThatHangs) {
     cluster.freeze(1);
     client.send(1, named("first"));
     cluster.run();
-    cluster.advance(kOtherNodesTimeout / 2);
+    cluster.advance(kLongestLease / 2);
     EXPECT_TRUE(client.take_all().empty());
-    cluster.advance(kOtherNodesTimeout / 2);
+    cluster.advance(kLongestLease / 2);
     client.expect<amqp::QueueDeclareOk>();
     client.call<amqp::QueueDeclareOk>(1, named("second"));
     EXPECT_FALSE(is_known(1, "first"));
@@ -70,29 +71,26 @@ TEST_P(ChangeOfDefinitions, WaitsOnceForANodeThatHangs) {
     expect_waiting<amqp::QueueDeclareOk>(client, 1, named("third"));
 }
 
-TEST_P(ChangeOfDefinitions, DoesNotWaitForAnUnreachableNode) {
+TEST_P(ChangeOfDefinitions, WaitsForAnUnreachableNodeWhileItHasALease) {
     SimClient& client = cluster.client(0);
     cluster.freeze(1);
     client.send(1, named("q"));
-    EXPECT_TRUE(client.take_all().empty());
     cluster.cut(0, 1);
+    EXPECT_TRUE(client.take_all().empty());
+    cluster.advance(kLongestLease);
     client.expect<amqp::QueueDeclareOk>();
 }
 
 TEST_P(ChangeOfDefinitions, ThatIsUndoneMeanwhileIsAnsweredAsDone) {
     SimClient& client = cluster.client(0);
-    SimClient& neighbour = cluster.client(0);
     cluster.freeze(1);
     client.send(1, named("q"));
     cluster.run();
-    amqp::QueueDelete remove;
-    remove.queue = "q";
-    neighbour.send(1, remove);
+    cluster.node(0).begin(RemoveQueue{"/", "q", false, false});
     cluster.run();
     ASSERT_FALSE(is_known(0, "q"));
     cluster.wake(1);
     EXPECT_EQ(client.expect<amqp::QueueDeclareOk>().queue, "q");
-    neighbour.expect<amqp::QueueDeleteOk>();
 }
 
 INSTANTIATE_TEST_SUITE_P(Modes, ChangeOfDefinitions, remote_modes(), name_of_mode);

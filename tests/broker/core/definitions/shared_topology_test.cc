@@ -65,6 +65,7 @@ public:
             entries.push_back(entry);
         }
         node.broker->core().on_committed(entries, node.broker->clock().now());
+        node.broker->core().on_settled(log_.size(), node.broker->clock().now());
         node.broker->end_turn();
         node.broker->run();
     }
@@ -214,22 +215,6 @@ TEST(SharedTopology, WhatFollowsANowaitDeclareWaitsForIt) {
     EXPECT_EQ(nodes.at(0).queue("q").messages_ready, 1u);
 }
 
-TEST(SharedTopology, WithoutAMajorityAClientIsToldAndAnAdministratorToo) {
-    Nodes nodes(2);
-    SimClient& client = nodes.at(0).connect();
-    client.open_channel(1);
-    client.send(1, declare("q"));
-    nodes.at(0).run();
-    nodes.at(0).advance(Milliseconds(6000));
-    const auto closed = client.expect<amqp::ChannelClose>();
-    EXPECT_EQ(closed.reply_code, 406);
-    EXPECT_NE(closed.reply_text.find("no majority"), Bytes::npos);
-    // It may come about all the same.
-    nodes.settle();
-    EXPECT_EQ(nodes.queues(0), 1u);
-    EXPECT_EQ(nodes.queues(1), 1u);
-}
-
 TEST(SharedTopology, ATransientQueueGoesWithItsNodesProcess) {
     Nodes nodes(2);
     SimClient& client = nodes.at(0).connect();
@@ -245,8 +230,18 @@ TEST(SharedTopology, ATransientQueueGoesWithItsNodesProcess) {
     }
 }
 
-TEST(SharedTopology, ATransientExchangeLivesAsLongAsAnyNodeThatHadIt) {
+TEST(SharedTopology, ATransientExchangeOutlivesARestartOfAllNodes) {
     Nodes nodes(3);
+    nodes.define(0, PutExchange{"/", "passing", "fanout", false, false, false, {}});
+    for (std::size_t i = 0; i < 3; ++i) nodes.crash(i);
+    nodes.settle();
+    for (std::size_t i = 0; i < 3; ++i)
+        EXPECT_TRUE(nodes.at(i).core().topology().find_vhost("/")->find_exchange("passing")) << i;
+}
+
+TEST(SharedTopology, InAnOldLogATransientExchangeLivesAsLongAsAnyNodeThatHadIt) {
+    Nodes nodes(3, 1, true);
+    nodes.define(0, RaiseFeatureLevel{FeatureLevel::v0_5});
     for (std::size_t i = 0; i < 3; ++i) nodes.begin_run(i, {});
     SimClient& client = nodes.at(0).connect();
     client.open_channel(1);
@@ -285,7 +280,7 @@ TEST(SharedTopology, ATransientExchangeLivesAsLongAsAnyNodeThatHadIt) {
     EXPECT_TRUE(has("passing"));
 }
 
-TEST(SharedTopology, ATransientExchangeEndsAlthoughAStartingNodeHasProposedAChange) {
+TEST(SharedTopology, InAnOldLogATransientExchangeEndsAlthoughAStartingNodeHasProposedAChange) {
     for (const bool is_upgraded : {false, true}) {
         Nodes nodes(3, 1, true);
         for (std::size_t i = 0; i < 3; ++i) nodes.begin_run(i, {});
@@ -328,8 +323,7 @@ TEST(SharedTopology, TheFirstEntryAfterAnUpgradeIsAppliedAtTheCurrentLevel) {
     nodes.writes_old_entries = false;
     nodes.define(1, PutGlobalParameter{"early", "1"});
     EXPECT_TRUE(topology().supports(kFeatureLevel));
-    nodes.begin_run(0, {1, 2});
-    EXPECT_FALSE(topology().find_vhost("/")->find_exchange("passing"));
+    EXPECT_TRUE(topology().find_vhost("/")->find_exchange("passing"));
 }
 
 TEST(SharedTopology, AForgottenNodeTakesItsQueuesAlong) {

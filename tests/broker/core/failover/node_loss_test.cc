@@ -1,5 +1,5 @@
 // Tests what clients see when a node or a link is lost permanently.
-#include "broker/core/definitions/lost_queues.h"
+#include "broker/core/definitions/service_list.h"
 #include "broker/core/topology/topology.h"
 #include "tests/broker/core/support/remote_queue_fixture.h"
 
@@ -25,9 +25,10 @@ protected:
     const QueueEntry* find(std::size_t node, ByteView queue) {
         return topology(node).find_vhost("/")->find_queue(queue);
     }
-    /// Returns what the metadata leader proposes when it has lost the first process of node 0.
-    ChangeDefinitions deletion() {
-        return {delete_transient_queues(topology(2), {cluster::NodeId(1), 1}), {}};
+    /// Does what the metadata leader does when it has lost the first process of node 0.
+    void expel_first_process() {
+        nodes.node(2).core().expel({cluster::NodeId(1), 1}, nodes.node(2).clock().now());
+        nodes.node(2).end_turn();
     }
     bool is_copying(std::size_t node) {
         return std::ranges::any_of(nodes.node(node).core().shard_status(), &ShardStatus::is_behind);
@@ -57,7 +58,7 @@ TEST_P(NodeLossTest, ADeclareWaitsUntilTheQueueOfADeadNodeIsDeleted) {
     client.send(1, transient("own", true));
     pass(1000);
     EXPECT_TRUE(client.take_all().empty());
-    nodes.node(2).begin(deletion());
+    expel_first_process();
     pass(100);
     client.expect<amqp::QueueDeclareOk>();
     client.expect<amqp::QueueDeclareOk>();
@@ -72,7 +73,7 @@ TEST_P(NodeLossTest, ADeclareThatTheDeadNodeHasNotAnsweredCreatesTheQueueAgain) 
     client.send(1, transient("shared"));
     EXPECT_TRUE(client.take_all().empty());
     nodes.crash(0);
-    nodes.node(2).begin(deletion());
+    expel_first_process();
     pass(100);
     client.expect<amqp::QueueDeclareOk>();
     EXPECT_EQ(find(2, "shared")->home, cluster::NodeId(2));
@@ -114,7 +115,7 @@ TEST_P(NodeLossTest, APublishToATransientQueueOfASilentNodeIsNackedUnlessTheQueu
     nodes.cut(0, 1);
     client.publish(1, "", "own", "not needed");
     pass(1000);
-    nodes.node(2).begin(deletion());
+    expel_first_process();
     pass(200);
     client.expect<amqp::BasicAck>();
 }
@@ -132,32 +133,19 @@ TEST_P(NodeLossTest, TheFullDiskOfANodeUnderRepairBlocksOnlyItsOwnPublishers) {
     home.expect<amqp::ConnectionBlocked>();
 }
 
-TEST_P(NodeLossTest, ALateDeletionSparesNewerQueuesOfTheSameName) {
+TEST_P(NodeLossTest, ALateExpulsionSparesNewerQueuesOfTheSameName) {
     home.call<amqp::QueueDeclareOk>(1, transient("shared"));
-    ChangeDefinitions late = deletion();
+    ChangeDefinitions late = expulsion(topology(2), {cluster::NodeId(1), 1}).value();
     nodes.crash(0);
     nodes.join(0, 1);
     nodes.join(0, 2);
     nodes.node(0).core().on_joined(nodes.node(0).clock().now());
     nodes.node(0).end_turn();
     nodes.client(0).call<amqp::QueueDeclareOk>(1, transient("shared"));
-    EXPECT_TRUE(deletion().commands.empty());
+    EXPECT_FALSE(expulsion(topology(2), {cluster::NodeId(1), 1}).has_value());
     nodes.node(2).begin(std::move(late));
     nodes.run();
     EXPECT_NE(find(2, "shared"), nullptr);
-}
-
-TEST_P(NodeLossTest, ANodeThatWasOnlyCutOffCancelsTheConsumersOfItsDeletedQueues) {
-    home.call<amqp::QueueDeclareOk>(1, transient("own", true));
-    home.consume(1, "own");
-    nodes.cut(0, 1);
-    nodes.cut(0, 2);
-    nodes.hold_metadata(0, true);
-    nodes.node(2).begin(deletion());
-    EXPECT_TRUE(home.take_all().empty());
-    nodes.hold_metadata(0, false);
-    home.expect<amqp::BasicCancel>();
-    home.call<amqp::QueueDeclareOk>(1, transient("own", true));
 }
 
 TEST_P(NodeLossTest, TwoCopyingMembersWithAllMessagesBetweenThemRecoverTheQueue) {

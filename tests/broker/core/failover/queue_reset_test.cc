@@ -88,44 +88,6 @@ TEST_P(QueueResetTest, ACloseKeepsAPublishBehindPurgesAndACommit) {
     expect_result();
 }
 
-TEST_P(QueueResetTest, ACloseThatCannotWaitForTheCommitBeforeAResetFails) {
-    nodes.node(1).core().note_voters({cluster::NodeId(2), cluster::NodeId(8), cluster::NodeId(9)});
-    reset_behind_commit_and_close();
-    pass(1000);
-    for (int commit = 0; commit < 2; ++commit) client.expect<amqp::TxCommitOk>();
-    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
-}
-
-TEST_P(QueueResetTest, ACloseThatCannotWaitForThePurgesBeforeAPublishFails) {
-    pass(300);
-    nodes.node(1).core().note_voters({cluster::NodeId(2), cluster::NodeId(8), cluster::NodeId(9)});
-    nodes.stall(2, 1);
-    for (int purge = 0; purge < 2; ++purge)
-        client.send(1, amqp::QueuePurge{.queue = "results", .no_wait = true});
-    client.publish(1, "", "results", "done");
-    client.send(0, amqp::ConnectionClose{});
-    pass(10);
-    nodes.unstall_all();
-    pass(1000);
-    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
-}
-
-TEST_P(QueueResetTest, AResetDoesNotWaitForTheSilentNodeOfOtherQueues) {
-    reset_behind({purge_of("local"), purge_of("local")});
-    EXPECT_EQ(entry(2, "results").here->order.ready(), 1U);
-    pass(7000);
-    nodes.unstall_all();
-    expect_result();
-    client.expect<amqp::ConnectionCloseOk>();
-}
-
-TEST_P(QueueResetTest, AResetRunsBehindPurgesWhoseNodeIsLost) {
-    reset_behind({purge_of("local"), purge_of("local")});
-    lose_silent_node();
-    client.expect<amqp::ConnectionCloseOk>();
-    EXPECT_EQ(rest("results"), std::vector<Bytes>{"done"});
-}
-
 TEST_P(QueueResetTest, ACloseWaitsAsLongAsANodeMayHang) {
     reset_behind({purge_of("local"), purge_of("results")});
     pass(20'000);
@@ -134,26 +96,14 @@ TEST_P(QueueResetTest, ACloseWaitsAsLongAsANodeMayHang) {
     client.expect<amqp::ConnectionCloseOk>();
 }
 
-TEST_P(QueueResetTest, ACloseFailsIfANodeNeitherRepliesNorIsLost) {
-    reset_behind({purge_of("local"), purge_of("results")});
-    pass(26'000);
-    nodes.unstall_all();
-    pass(1000);
+TEST_P(QueueResetTest, AMethodForALostNodeFailsWithTheRestOfItsChannelAndTheClose) {
+    reset_behind({purge_of("local")});
+    pass(100);
+    nodes.cut(0, 1);
+    pass(100);
+    EXPECT_EQ(client.expect<amqp::ChannelClose>().reply_code, 404);
     EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
-}
-
-TEST_P(QueueResetTest, AWaitingCloseSkipsAllMethodsForANodeThatIsLost) {
-    reset_behind({purge_of("local"), purge_of("local"), purge_of("local"), purge_of("results")});
-    lose_silent_node();
-    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
-    EXPECT_EQ(rest("results"), std::vector<Bytes>{"done"});
-}
-
-TEST_P(QueueResetTest, ACloseFailsIfALostNodeMayStillRunItsDeletion) {
-    reset_behind({amqp::QueueDelete{.queue = "local", .no_wait = true}, purge_of("results")});
-    lose_silent_node();
-    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
-    EXPECT_EQ(rest("results"), std::vector<Bytes>{"done"});
+    EXPECT_EQ(rest("results"), numbers(0, 3));
 }
 
 TEST_P(QueueResetTest, ThePurgesOfAClientThatGivesUpItsCloseStillRun) {
@@ -186,36 +136,6 @@ TEST_P(QueueResetTest, AnAlarmThatHasBegunBeforeAWaitingCloseBlocksItsPublishes)
     EXPECT_TRUE(rest("results").empty());
 }
 
-TEST_P(QueueResetTest, ACloseFailsIfItDropsPurgesBehindAGuardThatWasSentToALostNode) {
-    reset_behind(
-        {amqp::QueueDelete{.queue = "local", .if_empty = true, .no_wait = true},
-         purge_of("results")});
-    lose_silent_node();
-    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
-    EXPECT_EQ(rest("results").size(), 4U);
-}
-
-TEST_P(QueueResetTest, ACloseFailsIfItDropsPurgesBehindAGuardThatItSkips) {
-    reset_behind(
-        {purge_of("local"),
-         amqp::BasicConsume{.queue = "local", .exclusive = true, .no_wait = true},
-         purge_of("results")});
-    lose_silent_node();
-    EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
-    EXPECT_EQ(rest("results").size(), 4U);
-}
-
-TEST_P(QueueResetTest, ACloseDoesNotWaitForTheDeletionOfAnotherQueueThanItDeclares) {
-    home.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{.queue = "local"});
-    pass(100);
-    nodes.stall(0, 1);
-    client.send(1, amqp::QueueDelete{.queue = "local", .no_wait = true});
-    client.send(1, amqp::QueueDeclare{.queue = "other", .no_wait = true});
-    client.send(0, amqp::ConnectionClose{});
-    pass(100);
-    EXPECT_TRUE(nodes.node(2).core().topology().find_vhost("/")->find_queue("other"));
-}
-
 TEST_P(QueueResetTest, AClientThatExitsKeepsAQueueThatItDeclaresAgain) {
     pass(300);
     nodes.stall(2, 1);
@@ -228,37 +148,6 @@ TEST_P(QueueResetTest, AClientThatExitsKeepsAQueueThatItDeclaresAgain) {
     pass(100);
     nodes.unstall_all();
     expect_result();
-}
-
-TEST_P(QueueResetTest, TheResetOfAClientThatExitsTakesNoJobOfTheNextProgram) {
-    pass(300);
-    nodes.stall(2, 1);
-    client.send(1, amqp::QueueDelete{.queue = "results", .no_wait = true});
-    client.send(1, amqp::QueueDeclare{.queue = "results", .durable = true, .no_wait = true});
-    client.send(1, purge_of("q"));
-    nodes.run();
-    client.drop();
-    pass(60);
-    home.publish(1, "", "q", "job");
-    pass(60);
-    nodes.unstall_all();
-    pass(1000);
-    EXPECT_EQ(rest("q"), std::vector<Bytes>{"job"});
-}
-
-TEST_P(QueueResetTest, AResetThatCannotAwaitItsRepliesSkipsItsLaterDeletionsAtThatNode) {
-    pass(300);
-    nodes.stall(1, 0);
-    for (const char* const queue : {"work", "q"}) {
-        client.send(1, amqp::QueueDelete{.queue = queue, .no_wait = true});
-        client.send(1, amqp::QueueDeclare{.queue = queue, .durable = true, .no_wait = true});
-    }
-    nodes.run();
-    client.drop();
-    pass(400);
-    nodes.unstall_all();
-    pass(1000);
-    EXPECT_EQ(rest("q"), numbers(0, 3));
 }
 
 TEST_P(QueueResetTest, ACloseKeepsAnUnreplicatedQueueThatIsDeclaredAgain) {

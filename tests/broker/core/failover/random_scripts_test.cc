@@ -12,18 +12,18 @@ class RandomScript {
 public:
     enum class End : std::uint8_t { stays, closes, exits };
 
-    /// A simple script has no removals, and no bindings between exchanges.
-    RandomScript(SimClusterOptions options, std::uint64_t seed, bool is_simple)
-        : nodes_(std::move(options)), random_(seed), is_simple_(is_simple) {}
+    RandomScript(SimClusterOptions options, std::uint64_t seed)
+        : nodes_(std::move(options)), random_(seed) {}
 
     /// Returns the definitions and messages that the script leaves.
     Bytes run(End end) {
         nodes_.client(0).declare_queue(1, "elsewhere");
-        if (!is_simple_) declare_all();
+        const bool declares_first = chance(2);
+        if (declares_first) declare_all();
         nodes_.advance(Milliseconds{300});
         nodes_.stall(0, 1);
         client_.send(1, amqp::QueuePurge{.queue = "elsewhere", .no_wait = true});
-        if (is_simple_) declare_all();
+        if (!declares_first) declare_all();
         for (int step = 0; step < 8; ++step) send_any();
         if (end == End::closes) client_.send(0, amqp::ConnectionClose{});
         nodes_.run();
@@ -65,7 +65,7 @@ private:
         client_.send(1, M{.destination = exchanges_[1], .source = exchanges_[0], .no_wait = true});
     }
     void send_any() {
-        switch (random_() % (is_simple_ ? 4 : 10)) {
+        switch (random_() % 10) {
             case 0:
                 return declare_queue(queue());
             case 1:
@@ -114,11 +114,10 @@ private:
     SimCluster nodes_;
     SimClient& client_ = nodes_.client(1);
     std::mt19937_64 random_;
-    bool is_simple_;
     int published_ = 0;
 };
 
-void expect_result_of_staying(RandomScript::End end, bool is_simple) {
+void expect_result_of_staying(RandomScript::End end) {
     SimClusterOptions options;
     options.nodes = 3;
     options.shards = options.exact_timers = true;
@@ -126,17 +125,17 @@ void expect_result_of_staying(RandomScript::End end, bool is_simple) {
     for (const std::uint64_t seed : storage::seeds(300)) {
         SCOPED_TRACE("LEVERET_SEED=" + std::to_string(seed));
         ASSERT_EQ(
-            RandomScript(options, seed, is_simple).run(end),
-            RandomScript(options, seed, is_simple).run(RandomScript::End::stays));
+            RandomScript(options, seed).run(end),
+            RandomScript(options, seed).run(RandomScript::End::stays));
     }
 }
 
-TEST(PipelinedClose, LeavesWhatTheScriptWouldLeaveIfItsClientStayed) {
-    expect_result_of_staying(RandomScript::End::closes, false);
+TEST(RandomScripts, LeaveTheSameIfTheirClientCloses) {
+    expect_result_of_staying(RandomScript::End::closes);
 }
 
-TEST(PipelinedClose, ASimpleScriptLeavesTheSameIfItsClientExits) {
-    expect_result_of_staying(RandomScript::End::exits, true);
+TEST(RandomScripts, LeaveTheSameIfTheirClientExits) {
+    expect_result_of_staying(RandomScript::End::exits);
 }
 
 }  // namespace

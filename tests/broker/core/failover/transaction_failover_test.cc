@@ -60,7 +60,7 @@ TEST_P(TransactionFailover, ADisconnectRequeuesTheAcksOfACommitThatWaitsForALead
     client.send(1, consume);
     pass(100);
     client.drop();
-    pass(100);
+    nodes.advance(kLeaderTimeout);
     EXPECT_EQ(nodes.node(1).queue("local").messages_ready, 1u);
     SimClient& next = nodes.client(1);
     const auto got = next.get(1, "local", true);
@@ -154,19 +154,6 @@ TEST_P(CommitBeforeClose, TheCommitOfAClientThatHasExitedAppliesItsAcks) {
     expect_depths(2, 1);
 }
 
-TEST_P(CommitBeforeClose, AClientThatHasExitedHoldsItsJobsOnlyBrieflyWhileItsCommitWaits) {
-    ASSERT_TRUE(client.get(1, "q", false) && client.get(1, "q", false));
-    nodes.mute(2, 0);
-    nodes.mute(2, 1);
-    client.publish(1, "", "results", "done");
-    client.ack(1, 1);
-    client.send(1, amqp::TxCommit{});
-    nodes.run();
-    client.drop();
-    pass(350);
-    EXPECT_EQ(nodes.node(0).queue("q").messages_ready, 3U);
-}
-
 TEST_P(CommitBeforeClose, ACloseWaitsWhileTheNodeOfTheResultHangs) {
     nodes.stall(2, 1);
     finish_jobs(1);
@@ -178,7 +165,7 @@ TEST_P(CommitBeforeClose, ACloseWaitsWhileTheNodeOfTheResultHangs) {
     client.expect<amqp::ConnectionCloseOk>();
 }
 
-TEST_P(CommitBeforeClose, TheCommitOfAClientThatGivesUpItsCloseAwaitsNoEarlierMethod) {
+TEST_P(CommitBeforeClose, TheCommitOfAClientThatGivesUpItsCloseRunsBehindItsMethods) {
     SimClient& other = nodes.client(1);
     other.declare_queue(1, "jobs");
     publish_numbers(other, "jobs", 0, 1);
@@ -208,31 +195,17 @@ TEST_P(CommitBeforeClose, TheCommandsBehindTheUnfinishedCommitOfAnExitedClientSt
     nodes.run();
     client.drop();
     pass(200);
-    expect_depths(3, 1);
+    expect_depths(2, 1);
     EXPECT_EQ(rest("scratch"), std::vector<Bytes>{"later"});
 }
 
-TEST_P(CommitBeforeClose, AJobStaysIfTheResultOfAnExitedClientOvertakesItsNewQueue) {
+TEST_P(CommitBeforeClose, TheResultOfAnExitedClientWaitsForItsNewQueue) {
     ASSERT_TRUE(client.get(1, "q", false));
     nodes.stall(1, 2);
     finish_job_in_new_queue_and_exit();
     pass(60);
     nodes.unstall_all();
-    expect_depths(3, 0);
-}
-
-TEST_P(CommitBeforeClose, AJobStaysIfItsCommitCannotWaitForTheDeletionOfItsResultQueue) {
-    SimClient& other = nodes.client(2);
-    other.declare_queue(1, "jobs");
-    publish_numbers(other, "jobs", 0, 1);
-    pass(300);
-    ASSERT_TRUE(client.get(1, "jobs", false));
-    nodes.stall(1, 2);
-    finish_job_in_new_queue_and_exit();
-    pass(400);
-    nodes.unstall_all();
-    pass(1000);
-    EXPECT_EQ(rest("jobs"), numbers(0, 1));
+    expect_depths(2, 1);
 }
 
 TEST_P(CommitBeforeClose, TheReplyToACommitDoesNotEndTheWaitForALaterDeclaration) {
@@ -249,7 +222,7 @@ TEST_P(CommitBeforeClose, TheReplyToACommitDoesNotEndTheWaitForALaterDeclaration
     EXPECT_EQ(rest("new"), std::vector<Bytes>{"seed"});
 }
 
-TEST_P(CommitBeforeClose, ACloseFailsInsteadOfWaitingForAGetWithoutAck) {
+TEST_P(CommitBeforeClose, AGetBeforeAWaitingCloseTakesNoMessage) {
     ASSERT_TRUE(client.get(1, "q", false));
     nodes.delay_groups(Milliseconds{20});
     client.publish(1, "", "results", "done");
@@ -260,8 +233,8 @@ TEST_P(CommitBeforeClose, ACloseFailsInsteadOfWaitingForAGetWithoutAck) {
     pass(2000);
     const std::vector<Received> replies = client.take_all();
     ASSERT_FALSE(replies.empty());
-    EXPECT_EQ(std::get<amqp::ConnectionClose>(replies.back().method).reply_code, 320);
-    EXPECT_EQ(rest().at(0), numbers(0, 1).at(0));
+    EXPECT_TRUE(std::holds_alternative<amqp::ConnectionCloseOk>(replies.back().method));
+    EXPECT_EQ(rest(), numbers(1, 2));
 }
 
 TEST_P(CommitBeforeClose, ACloseFailsIfItDropsACommitThatWaitsForALeader) {
@@ -270,7 +243,8 @@ TEST_P(CommitBeforeClose, ACloseFailsIfItDropsACommitThatWaitsForALeader) {
     client.publish(1, "", "results", "done");
     client.send(1, amqp::TxCommit{});
     client.send(0, amqp::ConnectionClose{});
-    pass(1000);
+    nodes.advance(kLeaderTimeout + Milliseconds{1000});
+    EXPECT_EQ(client.expect<amqp::ChannelClose>().reply_code, 406);
     EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);
 }
 

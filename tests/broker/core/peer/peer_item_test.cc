@@ -99,6 +99,8 @@ Bytes every_item(MessagePool& pool) {
     append_peer_item(
         out, ShardGot{7, GotMessage{id, channel, true, false, 3, 9, message(pool, "six")}});
     append_later_items(out, id, channel);
+    append_peer_item(out, PeerAsksMarker{storage::QueueUid{5}, 77});
+    append_peer_item(out, PeerMarker{storage::QueueUid{5}, 77, KnownDelays::some});
     return out;
 }
 

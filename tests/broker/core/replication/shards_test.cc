@@ -9,7 +9,6 @@ constexpr cluster::NodeId kOnlyShard{1001};
 
 /// A node that has Shards, but no queues, sessions or streams.
 struct ShardMember final : ShardListener, WaiterListener {
-    bool fence_earlier_leaders(cluster::NodeId, cluster::Term) override { return true; }
     void on_shard_gained(cluster::NodeId, cluster::Term) override { leads = true; }
     void on_shard_lost(cluster::NodeId) override { leads = false; }
     std::vector<storage::DeliveredAtStopEntry> unacknowledged(cluster::NodeId) override {

@@ -362,6 +362,7 @@ void SimBroker::end_core_turn() {
         lanes_[lane]->to_lane.push_back(std::move(output.effects[lane]));
     }
     for (ProposalRequest& one : output.proposals) proposals_.push_back(std::move(one));
+    expelled_.append_range(output.expelled);
     for (AdminAnswer& answer : output.answers) answers_.push_back(std::move(answer));
     for (StoreRequest& request : output.store) {
         if (auto* append = std::get_if<AppendRequest>(&request)) {

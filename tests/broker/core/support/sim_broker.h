@@ -235,6 +235,7 @@ private:
     std::uint32_t last_epoch_ = 0;
     std::vector<AdminAnswer> answers_;
     std::vector<ProposalRequest> proposals_;
+    std::vector<cluster::NodeId> expelled_;
     std::uint64_t starts_ = 0;
     std::uint64_t group_stored_ = 0;
     bool checkpoint_wanted_ = false;

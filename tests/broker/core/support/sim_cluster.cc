@@ -4,6 +4,7 @@
 #include "broker/core/replication/shard_placement.h"
 #include "broker/core/topology/replicate_parameter.h"
 #include "broker/core/topology/topology.h"
+#include "cluster/node/leases.h"
 
 namespace lvt::broker {
 
@@ -206,7 +207,44 @@ void SimCluster::end(std::size_t at, std::size_t other, bool gone) {
     node(at).end_core_turn();
 }
 
+void SimCluster::end_renewals(Node& node) {
+    if (node.lease_end) return;
+    const Milliseconds lease(cluster::kLeaseMs);
+    node.lease_end = elapsed_ + lease * 10 / 9;
+    const Time now = node.broker->clock().now();
+    node.broker->core().on_lease(now.monotonic + lease, now);
+}
+
+void SimCluster::hold_metadata(std::size_t index, bool held) {
+    nodes_[index].metadata_held = held;
+    if (held) end_renewals(nodes_[index]);
+}
+
+void SimCluster::freeze(std::size_t index) {
+    nodes_[index].frozen = true;
+    end_renewals(nodes_[index]);
+}
+
+void SimCluster::wake(std::size_t index) { nodes_[index].frozen = false; }
+
+void SimCluster::expel(std::size_t index) {
+    const auto leader = std::ranges::find_if(
+        nodes_, [&](const Node& one) { return &one != &nodes_[index] && !one.lease_end; });
+    leader->broker->core().expel(
+        {nodes_[index].id, node(index).starts()}, leader->broker->clock().now());
+    leader->broker->end_core_turn();
+    run();
+}
+
+std::uint64_t SimCluster::settled() const {
+    std::uint64_t index = log_.size();
+    for (const Node& node : nodes_)
+        if (!node.lease_end || *node.lease_end > elapsed_) index = std::min(index, node.told);
+    return index;
+}
+
 void SimCluster::cut(std::size_t one, std::size_t other, bool refused) {
+    if (!joined(one, other)) return;
     end(one, other, refused);
     end(other, one, refused);
 }
@@ -218,8 +256,10 @@ void SimCluster::crash(std::size_t index, std::size_t kept) {
     SimBroker& broker = node(index);
     broker.peer_batches_.clear();
     broker.group_messages_.clear();
-    nodes_[index].told = 0;
+    broker.expelled_.clear();
+    nodes_[index].told = nodes_[index].settled = 0;
     broker.crash(kept);
+    if (std::exchange(nodes_[index].lease_end, std::nullopt)) end_renewals(nodes_[index]);
 }
 
 void SimCluster::stop(std::size_t index) {
@@ -261,14 +301,46 @@ void SimCluster::collect(std::size_t index) {
             packets_.push_back(
                 {index, to, std::move(message.bytes).join(), elapsed_ + group_delay_});
     }
-    if (from.metadata_held) return;
-    for (ProposalRequest& one : std::exchange(from.broker->proposals_, {})) {
+    if (from.lease_end) return;
+    // A proposal that was withdrawn before it could be sent is replaced.
+    std::map<std::uint64_t, Bytes> proposals;
+    for (ProposalRequest& one : std::exchange(from.broker->proposals_, {}))
+        proposals[one.number] = std::move(one.command);
+    for (auto& [number, command] : proposals)
         log_.push_back(
-            {log_.size() + 1, from.id, from.broker->starts(), one.number, std::move(one.command)});
+            {log_.size() + 1, from.id, from.broker->starts(), number, std::move(command)});
+}
+
+void SimCluster::add_metadata_steps(Node& node, std::vector<std::function<bool()>>& possible) {
+    if (node.told < log_.size()) {
+        possible.push_back([this, &node] {
+            node.broker->core().on_committed({log_[node.told++]}, node.broker->clock().now());
+            node.broker->end_core_turn();
+            return true;
+        });
+    }
+    if (node.lease_end && node.told == log_.size()) {
+        possible.push_back([&node] {
+            node.lease_end.reset();
+            node.broker->core().on_lease(Milliseconds::max(), node.broker->clock().now());
+            node.broker->end_core_turn();
+            return true;
+        });
+    }
+    if (node.settled < settled()) {
+        possible.push_back([this, &node] {
+            node.settled = settled();
+            node.broker->core().on_settled(node.settled, node.broker->clock().now());
+            node.broker->end_core_turn();
+            return true;
+        });
     }
 }
 
 bool SimCluster::step() {
+    for (std::size_t i = 0; i < nodes_.size(); ++i)
+        for (const cluster::NodeId other : std::exchange(node(i).expelled_, {}))
+            cut(i, index_of(other));
     for (std::size_t i = 0; i < nodes_.size(); ++i) collect(i);
     std::vector<std::function<bool()>> possible;
     if (!packets_.empty() && packets_.front().due <= elapsed_) {
@@ -288,13 +360,7 @@ bool SimCluster::step() {
         Node& node = nodes_[to];
         if (node.frozen) continue;
         possible.push_back([&node] { return node.broker->step(); });
-        if (node.told < log_.size() && !node.metadata_held) {
-            possible.push_back([this, &node] {
-                node.broker->core().on_committed({log_[node.told++]}, node.broker->clock().now());
-                node.broker->end_core_turn();
-                return true;
-            });
-        }
+        if (!node.metadata_held) add_metadata_steps(node, possible);
         for (auto& [from, side] : node.sides) {
             if (!side.stream.linked()) {
                 possible.push_back([this, to, from = from] {

@@ -5,6 +5,7 @@
 #include "cluster/transport/lasting_stream.h"
 #include "tests/broker/core/support/sim_broker.h"
 
+#include <functional>
 #include <map>
 #include <set>
 
@@ -77,8 +78,11 @@ public:
     /// What the stream carries in this direction waits on its way.
     void stall(std::size_t from, std::size_t to) { stalled_.emplace(from, to); }
     void unstall_all() { stalled_.clear(); }
-    /// While `held`, the node has no link to the metadata leader: its log and its proposals wait.
-    void hold_metadata(std::size_t index, bool held) { nodes_[index].metadata_held = held; }
+    /// While `held`, the node has no link to the metadata leader: its log and its proposals wait,
+    /// and its lease runs out.
+    void hold_metadata(std::size_t index, bool held);
+    /// Another node proposes the node's expulsion, as the metadata leader does after ten seconds.
+    void expel(std::size_t index);
     /// How often a link was cut and its stream went on.
     std::size_t links_lost() const { return links_lost_; }
     /// A new stream begins.
@@ -97,8 +101,8 @@ public:
     /// What the leader of a cluster that wants replicated queues does again and again: founds shards, has old queues move in, and lets shards grow.
     void look_after_shards();
     /// SIGSTOP: nothing happens there, and what comes waits, until it wakes and finds that time has passed. Its clients must be left alone.
-    void freeze(std::size_t index) { nodes_[index].frozen = true; }
-    void wake(std::size_t index) { nodes_[index].frozen = false; }
+    void freeze(std::size_t index);
+    void wake(std::size_t index);
     bool is_frozen(std::size_t index) const { return nodes_[index].frozen; }
     /// Bytes as they came from the other node, in place of what it said.
     Result<void> feed(std::size_t to, std::size_t from, ByteView bytes);
@@ -119,9 +123,14 @@ private:
         std::map<std::size_t, Side> sides;
         bool frozen = false;
         bool metadata_held = false;
+        /// It has a value while the node cannot renew its lease, which ends when `elapsed_` is
+        /// this.
+        std::optional<Milliseconds> lease_end;
+        std::uint64_t settled = 0;
     };
 
     bool step();
+    void add_metadata_steps(Node& node, std::vector<std::function<bool()>>& possible);
     void collect(std::size_t index);
     std::size_t index_of(cluster::NodeId id) const;
     void end(std::size_t at, std::size_t other, bool gone);
@@ -129,6 +138,9 @@ private:
     void link(std::size_t one, std::size_t other);
     void lose_link(std::size_t one, std::size_t other);
     void found_shards();
+    void end_renewals(Node& node);
+    /// Returns the index that every node has applied, unless it has no lease.
+    std::uint64_t settled() const;
 
     SimClusterOptions options_;
     std::mt19937_64 random_engine_;

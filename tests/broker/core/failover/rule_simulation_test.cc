@@ -1,0 +1,265 @@
+// Random histories of clients that await no replies and exit at any time, under cuts, delays,
+// hangs, crashes, lost leases and expulsions. No job may go without its result, no conditional
+// deletion may take a confirmed message, and every wait must end when the faults do.
+#include "broker/core/context/session_state.h"
+#include "broker/core/topology/queue_parameter.h"
+#include "broker/core/topology/topology.h"
+#include "tests/broker/core/support/sim_cluster.h"
+#include "tests/storage/seeds.h"
+
+#include <gtest/gtest.h>
+
+#include <array>
+#include <random>
+#include <ranges>
+
+namespace lvt::broker {
+namespace {
+
+constexpr std::size_t kNodes = 3;
+constexpr int kJobs = 150;
+
+SimClusterOptions options_for(std::uint64_t seed) {
+    SimClusterOptions options;
+    options.nodes = kNodes;
+    options.seed = seed;
+    options.shards = options.exact_timers = true;
+    options.drift = seed % 2 == 0;
+    // With `quorum`, the queues that the history declares as classic ones live on one node.
+    options.core.replicate = seed % 3 == 0 ? Replicate::quorum : Replicate::durable;
+    return options;
+}
+
+/// Workers turn "jobs" into "results". Senders publish to an exchange that routes to "brief", which
+/// they delete as empty and declare again, or else to "rest".
+class History {
+public:
+    explicit History(std::uint64_t seed) : nodes_(options_for(seed)), random_(seed) {
+        for (const char* const name : {"jobs", "results", "rest"}) declare(name);
+        SimClient& setup = nodes_.client(0);
+        amqp::ExchangeDeclare exchange{.exchange = "in", .type = "fanout", .durable = true};
+        exchange.arguments.add_string("alternate-exchange", "amq.fanout");
+        setup.call<amqp::ExchangeDeclareOk>(1, exchange);
+        setup.call<amqp::QueueBindOk>(
+            1, amqp::QueueBind{.queue = "rest", .exchange = "amq.fanout"});
+        for (int job = 0; job < kJobs; ++job) setup.publish(1, "", "jobs", std::to_string(job));
+        setup.send(0, amqp::ConnectionClose{});
+        pass(1000);
+        setup.expect<amqp::ConnectionCloseOk>();
+    }
+
+    void step() {
+        const std::size_t node = pick(kNodes);
+        if (pick(12) == 0)
+            add_fault(node);
+        else if (pick(25) == 0)
+            heal();
+        else if (pick(8) == 0)
+            pass(pick(6) == 0 ? pick(12'000) : pick(300));
+        else if (!nodes_.is_frozen(node))
+            act(node, clients_.at(node).at(pick(2)));
+        nodes_.run(pick(30));
+    }
+
+    void check() {
+        heal();
+        pass(30'000);
+        for (auto& of_node : clients_) {
+            for (Client& client : of_node) {
+                if (client.link != nullptr) read(client, false);
+                if (client.link != nullptr) client.link->drop();
+            }
+        }
+        pass(1000);
+        for (std::size_t node = 0; node < kNodes; ++node) check_rest(nodes_.node(node));
+        std::set<Bytes> jobs = take("jobs");
+        jobs.merge(take("results"));
+        for (int job = 0; job < kJobs; ++job)
+            EXPECT_TRUE(jobs.contains(std::to_string(job)))
+                << "job " << job << " and its result are lost";
+        received_.merge(take("rest"));
+        if (nodes_.node(0).core().topology().find_vhost("/")->find_queue("brief") != nullptr)
+            received_.merge(take("brief"));
+        for (const Bytes& body : confirmed_)
+            EXPECT_TRUE(received_.contains(body)) << body << " is lost";
+    }
+
+private:
+    struct Client {
+        SimClient* link = nullptr;
+        bool is_worker = false;
+        /// A worker publishes on this channel, and consumes on channel 1.
+        std::uint16_t publishes_on = 1;
+        std::uint64_t published = 0;
+        std::map<std::uint64_t, Bytes> unconfirmed;
+    };
+
+    std::size_t pick(std::size_t below) { return random_() % below; }
+    void pass(std::size_t milliseconds) {
+        nodes_.advance(Milliseconds(static_cast<std::int64_t>(milliseconds)));
+    }
+    void declare(const Bytes& name) {
+        amqp::QueueDeclare method{.queue = name, .durable = true};
+        if (pick(2) == 0) method.arguments.add_string("x-queue-type", "quorum");
+        // Jobs must not run out of attempts.
+        if (!method.arguments.empty()) method.arguments.add_int("x-delivery-limit", -1);
+        SimClient& client = nodes_.client(pick(kNodes));
+        client.call<amqp::QueueDeclareOk>(1, method);
+        client.drop();
+    }
+
+    void connect(std::size_t node, Client& client) {
+        SimBroker& broker = nodes_.node(node);
+        nodes_.run();
+        if (!broker.core().is_serving(broker.clock().now())) return;
+        client = {&nodes_.client(node), pick(2) == 0};
+        if (!client.is_worker) return client.link->send(1, amqp::ConfirmSelect{true});
+        client.publishes_on = static_cast<std::uint16_t>(1 + pick(2));
+        client.link->open_channel(2);
+        client.link->send(1, amqp::BasicQos{0, static_cast<std::uint16_t>(1 + pick(3)), false});
+        client.link->send(
+            1, amqp::BasicConsume{.queue = "jobs", .consumer_tag = "c", .no_wait = true});
+    }
+
+    void confirm(Client& client, const amqp::BasicAck& ack) {
+        std::erase_if(client.unconfirmed, [&](const auto& one) {
+            const bool is_covered =
+                ack.multiple ? one.first <= ack.delivery_tag : one.first == ack.delivery_tag;
+            if (is_covered) confirmed_.insert(one.second);
+            return is_covered;
+        });
+    }
+
+    void read(Client& client, bool works) {
+        for (const Received& one : client.link->poll()) {
+            if (const auto* const job = std::get_if<amqp::BasicDeliver>(&one.method)) {
+                if (!works) continue;
+                client.link->publish(client.publishes_on, "", "results", one.body);
+                client.link->ack(1, job->delivery_tag);
+            } else if (const auto* const got = std::get_if<amqp::BasicGetOk>(&one.method)) {
+                received_.insert(one.body);
+                client.link->ack(1, got->delivery_tag);
+            } else if (const auto* const ack = std::get_if<amqp::BasicAck>(&one.method)) {
+                confirm(client, *ack);
+            } else if (const auto* const nack = std::get_if<amqp::BasicNack>(&one.method)) {
+                auto& open = client.unconfirmed;
+                open.erase(
+                    nack->multiple ? open.begin() : open.lower_bound(nack->delivery_tag),
+                    open.upper_bound(nack->delivery_tag));
+            } else if (
+                std::holds_alternative<amqp::ChannelClose>(one.method) ||
+                std::holds_alternative<amqp::ConnectionClose>(one.method)) {
+                return std::exchange(client.link, nullptr)->drop();
+            }
+        }
+    }
+
+    void act(std::size_t node, Client& client) {
+        if (client.link == nullptr) return connect(node, client);
+        read(client, true);
+        if (client.link == nullptr) return;
+        if (pick(20) == 0) {
+            nodes_.node(node).run(static_cast<int>(pick(3)));
+            return std::exchange(client.link, nullptr)->drop();
+        }
+        if (client.is_worker) return;
+        SimClient& link = *client.link;
+        switch (pick(5)) {
+            case 0:
+                link.send(
+                    1, amqp::QueueDeclare{.queue = "brief", .durable = true, .no_wait = true});
+                return link.send(
+                    1, amqp::QueueBind{.queue = "brief", .exchange = "in", .no_wait = true});
+            case 1:
+                return link.send(
+                    1, amqp::QueueDelete{.queue = "brief", .if_empty = true, .no_wait = true});
+            case 2:
+                link.send(
+                    1, amqp::QueueDeclare{.queue = "brief", .durable = true, .no_wait = true});
+                return link.send(1, amqp::BasicGet{.queue = "brief"});
+            default:
+                const Bytes body = "message " + std::to_string(++messages_);
+                client.unconfirmed[++client.published] = body;
+                link.publish(1, "in", "", body);
+        }
+    }
+
+    void add_fault(std::size_t node) {
+        const std::size_t other = (node + 1 + pick(kNodes - 1)) % kNodes;
+        switch (pick(7)) {
+            case 0:
+                return nodes_.stall(node, other);
+            case 1:
+                return nodes_.mute(node, other);
+            case 2:
+                if (!nodes_.is_frozen(node) && !nodes_.is_frozen(other)) nodes_.cut(node, other);
+                return;
+            case 3:
+                if (!absent_ || absent_ == node) nodes_.hold_metadata(*(absent_ = node), true);
+                return;
+            case 4:
+                if (!absent_ || absent_ == node) nodes_.freeze(*(absent_ = node));
+                return;
+            case 5:
+                if (!absent_) return;
+                pass(10'100);
+                return nodes_.expel(*absent_);
+            default:
+                if (absent_) return;
+                clients_.at(node) = {};
+                nodes_.crash(node, pick(3));
+                nodes_.run();
+                nodes_.node(node).core().on_joined(nodes_.node(node).clock().now());
+                nodes_.node(node).end_turn();
+        }
+    }
+
+    void heal() {
+        nodes_.unstall_all();
+        nodes_.unmute_all();
+        if (absent_) nodes_.wake(*absent_);
+        if (absent_) nodes_.hold_metadata(*std::exchange(absent_, std::nullopt), false);
+        nodes_.run();
+        for (std::size_t one = 0; one < kNodes; ++one)
+            for (std::size_t other = one + 1; other < kNodes; ++other)
+                if (!nodes_.joined(one, other)) nodes_.join(one, other);
+    }
+
+    static void check_rest(SimBroker& broker) {
+        EXPECT_TRUE(broker.core().is_serving(broker.clock().now()));
+        for (const auto& lane : broker.core().sessions())
+            EXPECT_TRUE(std::ranges::all_of(lane, std::logical_not()))
+                << "a connection has not ended";
+        for (const auto& [name, value] : broker.core().topology().global_parameters())
+            EXPECT_FALSE(read_closing_name(name).has_value()) << "a queue is still closed";
+    }
+
+    std::set<Bytes> take(ByteView queue) {
+        SimClient& reader = nodes_.client(0);
+        reader.consume(1, queue, true);
+        pass(500);
+        return reader.take_bodies() | std::ranges::to<std::set>();
+    }
+
+    SimCluster nodes_;
+    std::mt19937_64 random_;
+    std::array<std::array<Client, 2>, kNodes> clients_;
+    /// This node is frozen, or cannot reach the leader of the definitions.
+    std::optional<std::size_t> absent_;
+    int messages_ = 0;
+    std::set<Bytes> confirmed_;
+    std::set<Bytes> received_;
+};
+
+TEST(RuleSimulation, LosesNoJobAndNoConfirmedMessage) {
+    for (const std::uint64_t seed : storage::seeds(60)) {
+        SCOPED_TRACE("LEVERET_SEED=" + std::to_string(seed));
+        History history(seed);
+        for (int step = 0; step < 400; ++step) history.step();
+        history.check();
+        if (HasFailure()) return;
+    }
+}
+
+}  // namespace
+}  // namespace lvt::broker
