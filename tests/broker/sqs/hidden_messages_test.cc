@@ -244,6 +244,7 @@ TEST_P(HiddenMessagesTest, AQueueDoesNotExpireWhileAClientHasOneOfItsMessages) {
     cluster_.advance(10s);
     cluster_.crash(0);
     cluster_.advance(10s);
+    nodes_.expel(0);
     ASSERT_EQ(cluster_.counts(1, queue_), "0 1 0");
     remove(got.at(0));
     cluster_.advance(1900ms);
