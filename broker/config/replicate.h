@@ -14,7 +14,8 @@ enum class Replicate : std::uint8_t {
     durable,  // All durable queues are replicated.
 };
 
-/// RabbitMQ's queue_leader_locator decides which shard gets a new replicated queue.
-enum class LeaderLocator : std::uint8_t { client_local, balanced };
+/// Decides which shard gets a new replicated queue. RabbitMQ's queue_leader_locator selects one of
+/// the last two.
+enum class LeaderLocator : std::uint8_t { by_virtual_host, client_local, balanced };
 
 }  // namespace lvt::broker

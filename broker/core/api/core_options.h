@@ -50,7 +50,7 @@ struct CoreOptions {
     /// What a new cluster agrees on; nothing: `durable`. In a cluster of an earlier version it is this node's own word, and nothing means `none`.
     std::optional<Replicate> replicate;
     /// It applies to queues whose arguments and policy name no locator.
-    LeaderLocator leader_locator = LeaderLocator::client_local;
+    LeaderLocator leader_locator = LeaderLocator::by_virtual_host;
     /// Of a shard's log, in memory. A member that lacks what is older copies the queues.
     std::size_t shard_log_bytes_max = 16 * 1024 * 1024;
 

@@ -8,6 +8,7 @@
 #include "cluster/node/lineage.h"
 
 #include <algorithm>
+#include <functional>
 #include <tuple>
 
 namespace lvt::broker {
@@ -97,11 +98,13 @@ NodeId placement_for(CoreContext& core, const PutQueue& queue) {
     // A declaration of a queue that exists places nothing, and must not count as if it did.
     const VirtualHost* const vhost = core.topology.find_vhost(queue.vhost);
     const bool is_new = vhost == nullptr || vhost->find_queue(queue.name) == nullptr;
-    if (is_new &&
-        locator_of(core.topology, queue, core.options.leader_locator) == LeaderLocator::balanced)
-        return core.balancer.choose(core.topology, [&](NodeId id, const ShardPlace& place) {
-            return is_available(core, id, place);
-        });
+    const LeaderLocator locator =
+        is_new ? locator_of(core.topology, queue, core.options.leader_locator)
+               : LeaderLocator::client_local;
+    const auto is_usable = std::bind_front(is_available, std::ref(core));
+    if (locator == LeaderLocator::balanced) return core.balancer.choose(core.topology, is_usable);
+    if (locator == LeaderLocator::by_virtual_host)
+        return core.balancer.choose_for(core.topology, queue.vhost, is_usable);
     const NodeId self = core.node.id;
     const auto rank = [&](const auto& shard) {
         const auto& [id, place] = shard;

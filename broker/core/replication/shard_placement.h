@@ -12,8 +12,7 @@ namespace lvt::broker {
 
 struct CoreContext;
 
-/// Returns the node or shard for a new queue. All replicated queues that are declared at this node
-/// go to one shard, as long as that shard is available.
+/// Returns the node or shard for a new queue. A shard that is not available is the last choice.
 cluster::NodeId placement_for(CoreContext& core, const PutQueue& queue);
 
 /// Returns for each node the number of shards that it is a replica of and is not leaving.

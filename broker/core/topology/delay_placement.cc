@@ -25,13 +25,15 @@ const QueueEntry* bound_neighbour(const Exchange& exchange) {
     return nullptr;
 }
 
-/// Prefers the neighbour's shard, then the one to which this node's queues go by default.
-cluster::NodeId shard_for_delays(const Topology& topology, const QueueEntry* neighbour) {
+/// Prefers the neighbour's shard, then that of the virtual host, then that of this node.
+cluster::NodeId shard_for_delays(
+    const Topology& topology, const VirtualHost* vhost, const QueueEntry* neighbour) {
     if (neighbour != nullptr && neighbour->replicated) return neighbour->home;
     const auto rank = [&](const auto& shard) {
         const auto& [id, place] = shard;
         return std::tuple(
             place.server != cluster::NodeId{},
+            vhost != nullptr ? vhost->queues_in(id) : 0,
             place.is_default_of(topology.node(), id),
             place.server == topology.node(),
             place.staying_replicas());
@@ -45,9 +47,10 @@ std::optional<PutDelayQueue> place_delay_queue(
     const Topology& topology, Replicate which, const PutExchange& exchange) {
     if (exchange.type != kDelayedMessageType || !replicates_delays(topology, which))
         return std::nullopt;
-    const QueueEntry* const neighbour =
-        named_neighbour(topology.find_vhost(exchange.vhost), exchange.arguments);
-    return PutDelayQueue{exchange.vhost, exchange.name, {}, shard_for_delays(topology, neighbour)};
+    const VirtualHost* const vhost = topology.find_vhost(exchange.vhost);
+    const QueueEntry* const neighbour = named_neighbour(vhost, exchange.arguments);
+    return PutDelayQueue{
+        exchange.vhost, exchange.name, {}, shard_for_delays(topology, vhost, neighbour)};
 }
 
 std::vector<MetadataCommand> place_missing_delay_queues(const Topology& topology, Replicate which) {
@@ -60,7 +63,8 @@ std::vector<MetadataCommand> place_missing_delay_queues(const Topology& topology
             const QueueEntry* neighbour = named_neighbour(vhost.get(), exchange->arguments);
             if (neighbour == nullptr) neighbour = bound_neighbour(*exchange);
             out.emplace_back(
-                PutDelayQueue{vhost_name, name, {}, shard_for_delays(topology, neighbour)});
+                PutDelayQueue{
+                    vhost_name, name, {}, shard_for_delays(topology, vhost.get(), neighbour)});
         }
     }
     return out;

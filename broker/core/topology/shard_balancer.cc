@@ -28,8 +28,14 @@ LeaderLocator locator_of(
     return named_by(of_quorum).value_or(configured);
 }
 
+void ShardBalancer::forget_old_plans(const Topology& topology) {
+    if (std::exchange(epoch_, topology.epoch()) == topology.epoch()) return;
+    planned_.clear();
+    planned_by_vhost_.clear();
+}
+
 cluster::NodeId ShardBalancer::choose(const Topology& topology, const IsAvailable& is_available) {
-    if (std::exchange(epoch_, topology.epoch()) != topology.epoch()) planned_.clear();
+    forget_old_plans(topology);
     const auto cost = [&](const auto& shard) {
         const auto& [id, place] = shard;
         // A shard has a single member while queues migrate into it.
@@ -40,6 +46,26 @@ cluster::NodeId ShardBalancer::choose(const Topology& topology, const IsAvailabl
             place.server != topology.node());
     };
     const cluster::NodeId chosen = std::ranges::min_element(topology.shards(), {}, cost)->first;
+    ++planned_[chosen];
+    return chosen;
+}
+
+cluster::NodeId ShardBalancer::choose_for(
+    const Topology& topology, const Bytes& vhost, const IsAvailable& is_available) {
+    forget_old_plans(topology);
+    const VirtualHost* const existing = topology.find_vhost(vhost);
+    cluster::NodeId& chosen = planned_by_vhost_[vhost];
+    const auto rank = [&](const auto& shard) {
+        const auto& [id, place] = shard;
+        return std::tuple(
+            is_available(id, place),
+            place.staying_replicas() > 1,
+            existing != nullptr ? existing->queues_in(id) : 0,
+            id == chosen,
+            -static_cast<std::int64_t>(place.queues + planned_[id]),
+            place.is_default_of(topology.node(), id));
+    };
+    chosen = std::ranges::max_element(topology.shards(), {}, rank)->first;
     ++planned_[chosen];
     return chosen;
 }

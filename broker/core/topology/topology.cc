@@ -239,8 +239,8 @@ Result<void> Topology::apply_one(const PutQueue& command) {
     auto queue = std::make_unique<QueueEntry>();
     queue->uid = command.uid;
     queue->home = queue->server = command.home;
-    attach_to_shard(*queue);
     queue->vhost = vhost;
+    attach_to_shard(*queue);
     queue->name = command.name;
     queue->durable = command.durable;
     queue->persistent = command.durable && !command.exclusive;

@@ -34,6 +34,7 @@ void Topology::attach_to_shard(QueueEntry& queue) {
     queue.shard = &shard->second;
     queue.server = shard->second.server;
     if (queue.delays_for == nullptr) ++shard->second.queues;
+    ++queue.vhost->queues_by_shard_[queue.home];
 }
 
 void Topology::move_to_node(QueueEntry& queue, cluster::NodeId home) {
@@ -53,7 +54,9 @@ void Topology::move_to_node(QueueEntry& queue, cluster::NodeId home) {
 
 void Topology::unregister(const QueueEntry& queue) {
     queues_by_uid_.erase(queue.uid);
-    if (queue.replicated && queue.delays_for == nullptr) --shards_.at(queue.home).queues;
+    if (!queue.replicated) return;
+    if (queue.delays_for == nullptr) --shards_.at(queue.home).queues;
+    --queue.vhost->queues_by_shard_[queue.home];
 }
 
 Result<void> Topology::apply_one(const PutDelayQueue& command) {

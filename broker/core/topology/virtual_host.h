@@ -74,6 +74,11 @@ public:
     const std::map<Bytes, std::unique_ptr<QueueEntry>, std::less<>>& queues() const {
         return queues_;
     }
+    /// Returns the number of its queues in the shard, including delay queues.
+    std::size_t queues_in(cluster::NodeId shard) const {
+        const auto found = queues_by_shard_.find(shard);
+        return found == queues_by_shard_.end() ? 0 : found->second;
+    }
 
     /// Null `exchange`: the default exchange, where the routing key is a queue's name. Each queue at most once. `more_keys`: routing keys
     /// beside the message's own (CC and BCC). An exchange that knows no destination hands the message to its alternate exchange.
@@ -101,6 +106,7 @@ private:
     Bytes name_;
     std::map<Bytes, std::unique_ptr<Exchange>, std::less<>> exchanges_;
     std::map<Bytes, std::unique_ptr<QueueEntry>, std::less<>> queues_;
+    std::map<cluster::NodeId, std::size_t> queues_by_shard_;
     std::uint64_t route_mark_ = 0;
     std::vector<Destination> destinations_;  // reused from route to route
 };

@@ -70,6 +70,34 @@ TEST_F(ShardLocatorTest, APolicySpreadsClassicAndQuorumQueues) {
     EXPECT_EQ(counts(nodes), (Counts{2, 2, 2}));
 }
 
+TEST_F(ShardLocatorTest, ByDefaultTheQueuesOfAVirtualHostShareAShard) {
+    SimCluster nodes(locating(CoreOptions().leader_locator));
+    for (const std::size_t node : {1U, 2U, 0U})
+        nodes.client(node).declare_queue(1, std::to_string(node));
+    EXPECT_EQ(counts(nodes), (Counts{0, 3, 0}));
+    declare(nodes, 1, quorum().add_string("x-queue-leader-locator", "client-local"));
+    declare(nodes, 1);
+    EXPECT_EQ(counts(nodes), (Counts{1, 4, 0}));
+}
+
+TEST_F(ShardLocatorTest, ByDefaultAnImportSpreadsItsVirtualHosts) {
+    SimCluster nodes(locating(CoreOptions().leader_locator));
+    ChangeDefinitions import;
+    for (const char* const vhost : {"a", "b", "c"}) {
+        import.commands.emplace_back(PutVhost{vhost});
+        for (const Bytes& name : numbers(0, 4))
+            import.commands.emplace_back(PutQueue{vhost, name, {}, true, false, false, {}, {}});
+    }
+    nodes.node(0).begin(std::move(import));
+    nodes.run();
+    EXPECT_EQ(counts(nodes), (Counts{4, 4, 4}));
+    const Topology& topology = nodes.node(1).core().topology();
+    for (const char* const name : {"a", "b", "c"}) {
+        const VirtualHost& vhost = *topology.find_vhost(name);
+        EXPECT_EQ(vhost.queues_in(vhost.find_queue("0")->home), 4U) << name;
+    }
+}
+
 TEST_F(ShardLocatorTest, OneImportSpreadsItsQueues) {
     SimCluster nodes(locating(LeaderLocator::balanced));
     ChangeDefinitions import;

@@ -42,7 +42,12 @@ struct SimClusterOptions {
     bool drift = false;
     /// A node has its timer only where its core has asked for it, not with each tick.
     bool exact_timers = false;
-    CoreOptions core;
+    /// A node leads the queues that are declared at it, so that tests can put them into any shard.
+    CoreOptions core = [] {
+        CoreOptions options;
+        options.leader_locator = LeaderLocator::client_local;
+        return options;
+    }();
     /// See SimOptions.
     std::shared_ptr<LoginBackend> login_backend;
     /// The first node founds the cluster with this data, as after `recover_cluster --from`.
