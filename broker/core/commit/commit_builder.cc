@@ -391,7 +391,7 @@ std::uint64_t CommitBuilder::take_replicated(const Topology& topology, ShardLog&
                     return shard_of(target) != shard;
                 });
             storage::RecordWriter& record =
-                write_to_shard(log, shard, written, pending, {of_shard, live_targets_.end()});
+                write_to_shard(log, shard, pending, {of_shard, live_targets_.end()});
             if (!attached_ids_.empty()) write_attached_ids(record, shard, written);
             ++replicated;
             bytes += written_bytes(*pending.message);
@@ -404,7 +404,7 @@ std::uint64_t CommitBuilder::take_replicated(const Topology& topology, ShardLog&
     if (!pending_.empty()) feeds_shards_ = 2 * replicated > pending_.size();
     std::erase_if(dirty_.queues, [&](Queue* queue) {
         if (!queue->entry.replicated) return false;
-        storage::RecordWriter& record = log.writer(queue->entry.home, messages_added_);
+        storage::RecordWriter& record = log.writer(queue->entry.home);
         if (queue->changes.take_delivering()) record.delivering(queue->uid);
         write_changes(record, *queue, nullptr);
         return true;
@@ -413,27 +413,25 @@ std::uint64_t CommitBuilder::take_replicated(const Topology& topology, ShardLog&
 }
 
 storage::RecordWriter& CommitBuilder::write_to_shard(
-    ShardLog& log, cluster::NodeId shard, std::uint64_t written, const Pending& pending,
-    std::span<const Target> targets) {
+    ShardLog& log, cluster::NodeId shard, const Pending& pending, std::span<const Target> targets) {
     const Message& message = *pending.message;
     const std::uint64_t body_id = is_in_pieces(message) ? log.new_body_id() : 0;
     const std::uint32_t parts = body_id ? storage::pieces_of(content_bytes(message)) : 0;
     if (parts <= kPiecesOfEntry) {
-        storage::RecordWriter& record = log.writer(shard, written);
+        storage::RecordWriter& record = log.writer(shard);
         write_whole(record, message, targets, header_of(pending), body_id);
         return record;
     }
     const auto kept = std::make_shared<const std::vector<Target>>(targets.begin(), targets.end());
     for (std::uint32_t first = 0; first < parts; first += kPiecesOfEntry) {
         const std::uint32_t end = std::min(first + kPiecesOfEntry, parts);
-        log.add_pieces(
-            shard, written, [held = pending.message, kept, body_id, first, end](auto& record) {
-                record.reserve(kPiecesOfEntry * storage::kPieceBytes + kEntryHeadsBytes);
-                for (std::uint32_t part = first; part < end; ++part)
-                    write_piece(record, *held, *kept, body_id, part);
-            });
+        log.add_pieces(shard, [held = pending.message, kept, body_id, first, end](auto& record) {
+            record.reserve(kPiecesOfEntry * storage::kPieceBytes + kEntryHeadsBytes);
+            for (std::uint32_t part = first; part < end; ++part)
+                write_piece(record, *held, *kept, body_id, part);
+        });
     }
-    storage::RecordWriter& record = log.writer(shard, written);
+    storage::RecordWriter& record = log.writer(shard);
     write_message(record, message, targets, header_of(pending), body_id);
     return record;
 }

@@ -73,8 +73,8 @@ public:
     /// A client holds it until a time; with its counts.
     void add_lease(
         Queue& queue, const QueuedMessage& entry, const MessageLease& lease, Milliseconds deadline);
-    /// `message` is messages_added() from before the ID's message was added. A commit can take
-    /// several entries of a shard's log, and the ID then shares the entry of that message.
+    /// `message` is messages_added() from before the ID's message was added. The ID follows
+    /// that message in a shard's log, because all IDs of a commit may not fit into one entry.
     void add_deduplication_id(
         Queue& queue, const DeduplicationId& id, std::optional<std::uint64_t> message,
         Milliseconds deadline);
@@ -185,7 +185,7 @@ private:
     static storage::MessageHeader header_of(const Pending& pending);
     /// Returns the writer of the log entry that has the message.
     static storage::RecordWriter& write_to_shard(
-        ShardLog& log, cluster::NodeId shard, std::uint64_t written, const Pending& pending,
+        ShardLog& log, cluster::NodeId shard, const Pending& pending,
         std::span<const storage::Target> targets);
     /// Writes the message's IDs for the queues of `shard` to `record`, which is an entry of that
     /// shard. Requires that the IDs of earlier messages are written.

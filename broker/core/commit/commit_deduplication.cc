@@ -54,7 +54,7 @@ void CommitBuilder::write_earlier_ids(ShardLog& log, std::uint64_t end) {
     for (; !attached_ids_.empty() && attached_ids_.front().message < end;
          attached_ids_.pop_front()) {
         const AttachedId& attached = attached_ids_.front();
-        attached.write_to(log.writer(attached.queue->entry.home, attached.message));
+        attached.write_to(log.writer(attached.queue->entry.home));
     }
 }
 

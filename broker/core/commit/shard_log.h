@@ -11,14 +11,12 @@ namespace lvt::broker {
 
 class ShardLog {
 public:
-    /// Returns the writer for the shard's next log entry. The first `written` messages of
-    /// CommitBuilder::messages_added() are completely written, or need not be written.
-    virtual storage::RecordWriter& writer(cluster::NodeId shard, std::uint64_t written) = 0;
-    /// Adds a separate log entry after everything written so far, which holds only pieces of a
-    /// large content. `write` is called when the entry is due, or never.
+    /// Returns the writer for the shard's next log entry.
+    virtual storage::RecordWriter& writer(cluster::NodeId shard) = 0;
+    /// Adds a separate log entry, which holds only pieces of a large content. `write` is called
+    /// when the entry is due, or never.
     virtual void add_pieces(
-        cluster::NodeId shard, std::uint64_t written,
-        std::function<void(storage::RecordWriter&)> write) = 0;
+        cluster::NodeId shard, std::function<void(storage::RecordWriter&)> write) = 0;
     /// Returns an ID for a content in pieces that is unique in the whole cluster.
     virtual std::uint64_t new_body_id() = 0;
 

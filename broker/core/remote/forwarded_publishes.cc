@@ -71,8 +71,7 @@ ForwardedPublishes::Published ForwardedPublishes::publish(
     const ShardPublish& item, ClusterNode from) {
     // A duplicate counts as stored, because the original may not be replicated yet. Writes to a
     // table come again in their order, so applying them twice has the same result.
-    const bool is_news =
-        shards_.is_news(item.shard, from, item.mark, core_.commits.messages_added());
+    const bool is_news = shards_.is_news(item.shard, from, item.mark);
     if (!is_news && !writes_table(core_.topology, item)) {
         if (shards_.was_accepted(item.shard, from, item.mark)) return {Acceptance::taken, true};
         const auto misses = [&](auto uid) { return has_missed(core_, uid, *item.message); };

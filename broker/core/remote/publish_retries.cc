@@ -18,7 +18,7 @@ using cluster::NodeId;
 
 std::uint64_t PublishRetries::take_own_mark(NodeId shard) {
     const std::uint64_t mark = next_mark(shard);
-    (void)shards_.is_news(shard, core_.node, mark, core_.commits.messages_added() - 1);
+    (void)shards_.is_news(shard, core_.node, mark);
     shards_.note_answer(shard, core_.node, mark, true);
     return mark;
 }

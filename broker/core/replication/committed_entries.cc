@@ -23,7 +23,7 @@ void extend_runs(std::vector<storage::SeqRun>& runs, storage::SeqRun run) {
 
 void CommittedEntries::add(
     LogIndex index, cluster::Term term, std::vector<QueueLogEntry> changes, bool has_pieces,
-    Milliseconds now) {
+    Milliseconds now, bool is_continued) {
     ASSERT(entries_.empty() || entries_.back().index < index);
     const bool is_mid_message = changes.empty() && (has_pieces || pieces_term_ == term);
     pieces_term_ = is_mid_message ? std::optional(term) : std::nullopt;
@@ -42,7 +42,8 @@ void CommittedEntries::add(
     std::size_t bytes = sizeof(Entry) + changes.capacity() * sizeof(QueueLogEntry);
     if (has_pieces || !changes.empty()) bytes += payload_of_(index).size();
     bytes_ += bytes;
-    entries_.push_back({index, std::move(changes), has_pieces, is_mid_message, now, bytes});
+    entries_.push_back(
+        {index, std::move(changes), has_pieces, is_mid_message, is_continued, now, bytes});
 }
 
 std::optional<Milliseconds> CommittedEntries::deadline() const {
@@ -77,10 +78,11 @@ LogIndex CommittedEntries::write_down_to(std::size_t bytes_max) {
 LogIndex CommittedEntries::write_while(const std::function<bool(const Entry&, Needed)>& is_due) {
     LogIndex last;
     Skipped skipped;
-    for (; !entries_.empty(); entries_.pop_front()) {
+    for (bool is_in_commit = false; !entries_.empty(); entries_.pop_front()) {
         Entry& entry = entries_.front();
         const Needed needed = needed_of(entry);
-        if (!is_due(entry, needed)) break;
+        if (!is_in_commit && !is_due(entry, needed)) break;
+        is_in_commit = entry.is_continued;
         if (!entry.is_mid_message) last = entry.index;
         bytes_ -= entry.bytes;
         std::optional<Bytes> rest;

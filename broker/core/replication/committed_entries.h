@@ -30,10 +30,11 @@ public:
         : payload_of_(std::move(payload_of)), commits_(commits), interval_(interval) {}
 
     /// `changes` is the decoded payload. `has_pieces` says that the payload has pieces of a large
-    /// message, whose own record may come in a later entry.
+    /// message, whose own record may come in a later entry. An entry that `is_continued` is written
+    /// together with the next one.
     void add(
         cluster::LogIndex index, cluster::Term term, std::vector<QueueLogEntry> changes,
-        bool has_pieces, Milliseconds now);
+        bool has_pieces, Milliseconds now, bool is_continued = false);
     /// Returns the time at which write_due() has work, or nothing if no entry is waiting.
     std::optional<Milliseconds> deadline() const;
     /// Estimates the memory of the waiting entries, including their payloads in the log.
@@ -57,6 +58,7 @@ private:
         std::vector<QueueLogEntry> changes;
         bool has_pieces = false;
         bool is_mid_message = false;
+        bool is_continued = false;
         Milliseconds added_at{0};
         std::size_t bytes = 0;
     };

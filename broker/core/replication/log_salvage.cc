@@ -168,10 +168,14 @@ Result<std::vector<Bytes>> LogSalvage::take_commits() {
 Result<std::vector<Bytes>> LogSalvage::salvage(NodeId shard, const Tail& tail) {
     std::vector<Bytes> commits;
     const LogIndex end = std::min(tail.contiguous_end(), end_of(shard));
+    const auto entry_at = [&tail](LogIndex at) -> const cluster::Entry& {
+        return tail.entries.at(at).entry;
+    };
     bool is_outdated = false;
     for (const auto& [index, stored] : tail.entries) {
         if (index > end) break;
         if (stored.entry.type != cluster::EntryType::command) continue;
+        if (fate_of_commit(index, end, entry_at) != CommitFate::whole) continue;
         const ShardEntry entry(stored.entry.data);
         // The entry may name a queue whose declaration this node has missed. No later queue may
         // get that uid, and with it the messages. A move to that queue must keep its original.

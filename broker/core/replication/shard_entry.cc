@@ -11,6 +11,7 @@ namespace {
 
 constexpr std::size_t kMarkBytes = 24;
 constexpr std::size_t kTrailerBytes = 12;
+constexpr std::uint32_t kContinued = 1U << 31U;
 
 cluster::NodeId rejections_of(cluster::NodeId node) { return cluster::NodeId{~node.value()}; }
 
@@ -55,41 +56,40 @@ Bytes make_shard_entry(Bytes payload, const PublishMarks& marks, std::uint64_t i
     return payload;
 }
 
+Bytes make_continued_shard_entry(Bytes payload, std::uint64_t index) {
+    ByteWriter trailer(payload);
+    trailer.u32(kContinued);
+    trailer.u64(index);
+    return payload;
+}
+
 ShardEntry::ShardEntry(ByteView data) {
     ByteReader trailer(data.substr(data.size() - kTrailerBytes));
-    const std::size_t marks_bytes = trailer.u32() * kMarkBytes;
+    const std::uint32_t count = trailer.u32();
+    is_continued = (count & kContinued) != 0;
+    const std::size_t marks_bytes = (count & ~kContinued) * kMarkBytes;
     index = trailer.u64();
     payload = data.substr(0, data.size() - kTrailerBytes - marks_bytes);
     marks = data.substr(payload.size(), marks_bytes);
 }
 
-bool TakenPublishes::take(cluster::NodeId node, AppliedLog::Mark mark, std::uint64_t position) {
-    AppliedLog::Mark& known = taken_[node];
+bool TakenPublishes::take(cluster::NodeId node, AppliedLog::Mark mark) {
+    AppliedLog::Mark& known = marks_[node];
     if (known.starts == mark.starts && mark.number <= known.number) return false;
     known = mark;
-    // The previous publish was transient or rejected, so no entry will contain it.
-    if (!unwritten_.empty() && unwritten_.back().position == position) unwritten_.pop_back();
-    unwritten_.push_back({node, mark, position});
     return true;
 }
 
 void TakenPublishes::note_answer(cluster::NodeId node, AppliedLog::Mark mark, bool is_accepted) {
-    // A mark that is written too early only makes more publishes doubtful.
-    AppliedLog::Mark& doubtful = written_[rejections_of(node)];
+    AppliedLog::Mark& doubtful = marks_[rejections_of(node)];
     if (doubtful.starts != mark.starts) doubtful = {mark.starts, mark.number - 1};
     if (!is_accepted) doubtful.number = std::max(doubtful.number, mark.number);
 }
 
 bool TakenPublishes::was_accepted(cluster::NodeId node, AppliedLog::Mark mark) const {
-    const auto doubtful = written_.find(rejections_of(node));
-    return doubtful != written_.end() && doubtful->second.starts == mark.starts &&
+    const auto doubtful = marks_.find(rejections_of(node));
+    return doubtful != marks_.end() && doubtful->second.starts == mark.starts &&
            doubtful->second.number < mark.number;
-}
-
-const PublishMarks& TakenPublishes::marks_before(std::uint64_t position) {
-    for (; !unwritten_.empty() && unwritten_.front().position < position; unwritten_.pop_front())
-        written_[unwritten_.front().node] = unwritten_.front().mark;
-    return written_;
 }
 
 }  // namespace lvt::broker

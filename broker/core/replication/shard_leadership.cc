@@ -63,8 +63,7 @@ void ShardLeadership::on_joined() {
 }
 
 void ShardLeadership::end_commit() {
-    end_entry(core_.commits.messages_added());
-    if (!unsubmitted_.end_commit()) return;
+    if (!unsubmitted_.end_commit(taken_.marks(), core_.topology.applied().index)) return;
     commits_.await(replica_.id());
     submit(kPiecesAhead);
 }
@@ -134,18 +133,12 @@ void ShardLeadership::lose() {
     commits_.forget(replica_.id());
 }
 
-storage::RecordWriter& ShardLeadership::writer(std::uint64_t written) {
-    if (unsubmitted_.is_full()) end_entry(written);
-    return unsubmitted_.writer();
+storage::RecordWriter& ShardLeadership::writer() {
+    return unsubmitted_.writer(core_.topology.applied().index);
 }
 
-void ShardLeadership::add_pieces(std::uint64_t written, UnsubmittedEntries::Write write) {
-    end_entry(written);
+void ShardLeadership::add_pieces(UnsubmittedEntries::Write write) {
     unsubmitted_.add_pieces(std::move(write), core_.topology.applied().index);
-}
-
-void ShardLeadership::end_entry(std::uint64_t written) {
-    unsubmitted_.end_entry(taken_.marks_before(written), core_.topology.applied().index);
 }
 
 void ShardLeadership::submit(std::size_t pieces_ahead) {

@@ -59,8 +59,8 @@ public:
     void on_joined();
     void open(cluster::Term term);
     bool hand_over(cluster::NodeId to);
-    bool is_news(ClusterNode from, std::uint64_t mark, std::uint64_t position) {
-        return !leads_term_ || taken_.take(from.id, {from.starts, mark}, position);
+    bool is_news(ClusterNode from, std::uint64_t mark) {
+        return !leads_term_ || taken_.take(from.id, {from.starts, mark});
     }
     void note_answer(ClusterNode from, std::uint64_t mark, bool is_accepted) {
         if (leads_term_) taken_.note_answer(from.id, {from.starts, mark}, is_accepted);
@@ -68,13 +68,12 @@ public:
     bool was_accepted(ClusterNode from, std::uint64_t mark) const {
         return taken_.was_accepted(from.id, {from.starts, mark});
     }
-    storage::RecordWriter& writer(std::uint64_t written);
-    void add_pieces(std::uint64_t written, UnsubmittedEntries::Write write);
+    storage::RecordWriter& writer();
+    void add_pieces(UnsubmittedEntries::Write write);
     /// Submits the changes of the commit that is being built.
     void end_commit();
 
 private:
-    void end_entry(std::uint64_t written);
     /// Submits the waiting entries. Entries with pieces are submitted only while the log has fewer
     /// than `pieces_ahead` uncommitted entries.
     void submit(std::size_t pieces_ahead);

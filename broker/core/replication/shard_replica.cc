@@ -78,10 +78,16 @@ Milliseconds ShardReplica::monotonic_of(std::uint64_t group_ms) const {
     return Milliseconds(static_cast<std::int64_t>(group_ms - std::min(group_ms, ahead_ms_)));
 }
 
-std::uint64_t ShardReplica::needed_definitions() const {
-    if (seen_ >= committed_ || awaits_join_ || is_behind() || !is_leader() || is_out()) return 0;
+std::uint64_t ShardReplica::missing_definitions() const {
+    if (seen_ >= committed_) return 0;
     const cluster::Entry& entry = group_.log().at(next(seen_));
-    return entry.type == cluster::EntryType::command ? ShardEntry(entry.data).index : 0;
+    if (entry.type != cluster::EntryType::command) return 0;
+    const std::uint64_t index = ShardEntry(entry.data).index;
+    return index > core_.topology.applied().index ? index : 0;
+}
+
+std::uint64_t ShardReplica::needed_definitions() const {
+    return awaits_join_ || is_behind() || !is_leader() || is_out() ? 0 : missing_definitions();
 }
 
 void ShardReplica::on_copied(LogIndex index) {
@@ -200,7 +206,7 @@ bool ShardReplica::admits_while_behind(const cluster::Message& message) {
 
 bool ShardReplica::is_backed_up(const cluster::Message& message) const {
     // A copying member has a limit of its own, and any other one stops only for metadata.
-    if (is_behind() || seen_ >= committed_) return false;
+    if (is_behind() || missing_definitions() == 0) return false;
     if (group_.log().bytes() <= 2 * core_.options.shard_log_bytes_max) return false;
     // A new leader may need this member to commit its first entry.
     if (place().server == cluster::NodeId{}) return false;
@@ -283,14 +289,21 @@ void ShardReplica::apply(std::optional<cluster::Term> own_term) {
     const cluster::LogStore& log = group_.log();
     if (is_behind()) return;
     const LogIndex seen_before = seen_;
+    const auto entry_at = [&log](LogIndex at) -> const cluster::Entry& { return log.at(at); };
     while (seen_ < committed_) {
         const LogIndex index = next(seen_);
         const std::uint64_t pieces = reader_.pieces();
+        // A queue that is not known yet would lose its messages here.
+        if (missing_definitions() > 0) break;
+        const bool is_command = log.at(index).type == cluster::EntryType::command;
+        const CommitFate fate =
+            is_command ? fate_of_commit(index, committed_, entry_at) : CommitFate::abandoned;
+        if (fate == CommitFate::undecided) break;
         std::vector<QueueLogEntry> changes;
-        if (log.at(index).type == cluster::EntryType::command) {
+        bool is_continued = false;
+        if (fate == CommitFate::whole) {
             const ShardEntry entry(log.at(index).data);
-            // A queue that is not known yet would lose its messages here.
-            if (entry.index > core_.topology.applied().index) break;
+            is_continued = entry.is_continued;
             auto read = reader_.read_all(entry.payload);
             ASSERT(read.has_value());
             changes = std::move(*read);
@@ -301,7 +314,12 @@ void ShardReplica::apply(std::optional<cluster::Term> own_term) {
         seen_ = index;
         const bool has_pieces = reader_.pieces() != pieces;
         unwritten_.add(
-            index, log.at(index).term, std::move(changes), has_pieces, core_.now.monotonic);
+            index,
+            log.at(index).term,
+            std::move(changes),
+            has_pieces,
+            core_.now.monotonic,
+            is_continued);
     }
     if (seen_ >= log.last() || seen_ != seen_before) note_voters();
     schedule_commit();

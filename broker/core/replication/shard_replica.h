@@ -97,6 +97,8 @@ private:
     bool copies_in_silence() const { return is_standby() && copies_as_standby_ < kSilentCopiesMax; }
     /// Returns false if the member must drop the message. Requires that the member is behind.
     bool admits_while_behind(const cluster::Message& message);
+    /// Returns the index of the definitions that the next committed entry awaits, or 0.
+    std::uint64_t missing_definitions() const;
     /// Returns true if the member must drop the message, because its log is full of entries that
     /// wait for metadata.
     bool is_backed_up(const cluster::Message& message) const;

@@ -40,12 +40,10 @@ public:
     /// Reports that a copy has brought this node up to `index`.
     void on_copied(cluster::NodeId shard, std::uint64_t index);
     /// Records a publish, and returns false if the shard has it already. `mark` is its number
-    /// within the process `from`. `position` is CommitBuilder::messages_added() before the publish
-    /// is enqueued.
-    bool is_news(
-        cluster::NodeId shard, ClusterNode from, std::uint64_t mark, std::uint64_t position) {
+    /// within the process `from`.
+    bool is_news(cluster::NodeId shard, ClusterNode from, std::uint64_t mark) {
         Shard* const found = find(shard);
-        return !found || found->leadership.is_news(from, mark, position);
+        return !found || found->leadership.is_news(from, mark);
     }
     /// Records in the shard's log whether its queues have accepted a publish that was news.
     void note_answer(
@@ -127,12 +125,11 @@ private:
         ShardLeadership leadership;
     };
 
-    storage::RecordWriter& writer(cluster::NodeId shard, std::uint64_t written) override {
-        return shards_.at(shard).leadership.writer(written);
+    storage::RecordWriter& writer(cluster::NodeId shard) override {
+        return shards_.at(shard).leadership.writer();
     }
-    void add_pieces(
-        cluster::NodeId shard, std::uint64_t written, UnsubmittedEntries::Write write) override {
-        shards_.at(shard).leadership.add_pieces(written, std::move(write));
+    void add_pieces(cluster::NodeId shard, UnsubmittedEntries::Write write) override {
+        shards_.at(shard).leadership.add_pieces(std::move(write));
     }
 
     /// Returns null if this node has no log of the shard.

@@ -1,7 +1,5 @@
 #include "broker/core/replication/unsubmitted_entries.h"
 
-#include "protocol/base/assert.h"
-
 #include <utility>
 
 namespace lvt::broker {
@@ -14,30 +12,27 @@ constexpr std::size_t kFullEntryBytes = std::size_t{3} * 1024 * 1024;
 
 }  // namespace
 
-storage::RecordWriter& UnsubmittedEntries::writer() {
+storage::RecordWriter& UnsubmittedEntries::writer(std::uint64_t index) {
+    if (writer_.size() >= kFullEntryBytes) {
+        last_entry_bytes_ = writer_.size();
+        continued_.push_back(make_continued_shard_entry(writer_.take(), index));
+    }
     // The next entry is probably as large as the last. Reserving avoids copies while it grows.
     if (writer_.empty()) writer_.reserve(last_entry_bytes_ * 5 / 4);
     return writer_;
 }
 
-bool UnsubmittedEntries::is_full() const { return writer_.size() >= kFullEntryBytes; }
-
-void UnsubmittedEntries::end_entry(const PublishMarks& marks, std::uint64_t index) {
-    if (writer_.empty()) return;
-    entries_.push_back({make_shard_entry(writer_.take(), marks, index)});
-    last_entry_bytes_ = entries_.back().bytes.size();
-    is_in_commit_ = true;
-}
-
 void UnsubmittedEntries::add_pieces(Write write, std::uint64_t index) {
     entries_.push_back({{}, std::move(write), index});
-    is_in_commit_ = true;
 }
 
-bool UnsubmittedEntries::end_commit() {
-    ASSERT(!is_in_commit_ || !entries_.empty());
-    if (is_in_commit_) entries_.back().ends_commit = true;
-    return std::exchange(is_in_commit_, false);
+bool UnsubmittedEntries::end_commit(const PublishMarks& marks, std::uint64_t index) {
+    if (writer_.empty() && continued_.empty()) return false;
+    for (Bytes& one : std::exchange(continued_, {})) entries_.push_back({std::move(one)});
+    entries_.push_back({make_shard_entry(writer_.take(), marks, index)});
+    entries_.back().ends_commit = true;
+    last_entry_bytes_ = entries_.back().bytes.size();
+    return true;
 }
 
 UnsubmittedEntries::Taken UnsubmittedEntries::take(std::size_t pieces_max) {

@@ -21,16 +21,14 @@ public:
         std::vector<std::size_t> commit_ends;
     };
 
-    /// Returns the writer of the current entry.
-    storage::RecordWriter& writer();
-    /// Returns true if the current entry must end before the next message.
-    bool is_full() const;
-    /// Ends the current entry, unless it is empty. See ShardEntry for `index`.
-    void end_entry(const PublishMarks& marks, std::uint64_t index);
-    /// Adds an entry that is encoded only when it is taken. Must follow end_entry().
+    // See ShardEntry for `index`.
+
+    /// Returns the writer of the current entry, which has room for one more message.
+    storage::RecordWriter& writer(std::uint64_t index);
+    /// Adds an entry that is encoded only when it is taken. It precedes the commit's other entries.
     void add_pieces(Write write, std::uint64_t index);
-    /// Must follow end_entry(). Returns false if no entry was added since the last call.
-    bool end_commit();
+    /// Returns false if nothing was written since the last call.
+    bool end_commit(const PublishMarks& marks, std::uint64_t index);
 
     /// Removes entries from the front, including at most `pieces_max` entries with pieces.
     Taken take(std::size_t pieces_max);
@@ -46,8 +44,9 @@ private:
 
     storage::RecordWriter writer_;
     std::size_t last_entry_bytes_ = 0;
+    /// These are the full entries of the current commit.
+    std::vector<Bytes> continued_;
     std::deque<Entry> entries_;
-    bool is_in_commit_ = false;
 };
 
 }  // namespace lvt::broker

@@ -22,6 +22,41 @@ TEST_P(TransactionFailover, ATransactionIsCommittedByTheNextLeader) {
     EXPECT_EQ(rest(), numbers(1, 3));
 }
 
+/// Crashes the leader so many steps into a commit of several entries, which turns a job into
+/// results. Returns the numbers of jobs and results at the next leader.
+std::pair<std::uint32_t, std::uint32_t> interrupt_large_commit(std::size_t steps) {
+    SimClusterOptions options;
+    options.nodes = 3;
+    options.shards = true;
+    options.seed = steps + 1;
+    options.core.replicate = Replicate::durable;
+    SimCluster nodes(options);
+    SimClient& worker = nodes.client(0);
+    for (const char* const name : {"jobs", "results"}) worker.declare_queue(1, name);
+    worker.publish(1, "", "jobs", "job");
+    nodes.advance(Milliseconds{300});
+    EXPECT_TRUE(worker.get(1, "jobs", false));
+    worker.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
+    for (int count = 0; count < 8; ++count) worker.publish(1, "", "results", Bytes(500'000, 'r'));
+    worker.ack(1, 1);
+    nodes.run();
+    worker.send(1, amqp::TxCommit{});
+    nodes.run(steps);
+    nodes.crash(0);
+    nodes.advance(Milliseconds{2000});
+    const auto depth = [&reader = nodes.client(1)](const char* name) {
+        return reader.call<amqp::QueueDeclareOk>(1, amqp::QueueDeclare{0, name, true})
+            .message_count;
+    };
+    return {depth("jobs"), depth("results")};
+}
+
+TEST(LargeCommit, AppliesWhollyOrNotAtAll) {
+    std::set<std::pair<std::uint32_t, std::uint32_t>> outcomes;
+    for (std::size_t steps = 0; steps < 40; ++steps) outcomes.insert(interrupt_large_commit(steps));
+    EXPECT_EQ(outcomes, (decltype(outcomes){{1, 0}, {0, 8}}));
+}
+
 TEST_P(TransactionFailover, ADisconnectDoesNotLetTheAcksOfACommitOutlastItsPublishes) {
     client.call<amqp::TxSelectOk>(1, amqp::TxSelect{});
     ASSERT_TRUE(client.get(1, "q", false));

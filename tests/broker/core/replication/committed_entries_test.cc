@@ -101,11 +101,8 @@ using Counts = std::pair<std::uint64_t, std::uint64_t>;
 
 /// Begins a new log entry wherever a full one would be ended.
 struct SplittingLog final : ShardLog {
-    storage::RecordWriter& writer(cluster::NodeId, std::uint64_t) override {
-        return entries.emplace_back();
-    }
-    void add_pieces(
-        cluster::NodeId, std::uint64_t, std::function<void(storage::RecordWriter&)>) override {}
+    storage::RecordWriter& writer(cluster::NodeId) override { return entries.emplace_back(); }
+    void add_pieces(cluster::NodeId, std::function<void(storage::RecordWriter&)>) override {}
     std::uint64_t new_body_id() override { return 1; }
 
     std::deque<storage::RecordWriter> entries;

@@ -90,6 +90,19 @@ TEST_F(LogSalvageTest, TakesTheEntriesThatTheRecordsLack) {
     EXPECT_EQ(salvage(), "+3-2+4-3");
 }
 
+TEST_F(LogSalvageTest, TakesOnlyWholeCommits) {
+    const auto store_continued = [this](std::uint64_t index, std::uint64_t term) {
+        storage::RecordWriter payload;
+        payload.message(std::vector{storage::Target{kSalvagedQueue, index}}, {}, "m", {});
+        store_payload(index, term, make_continued_shard_entry(payload.take(), 0));
+    };
+    store_continued(3, 1);
+    EXPECT_EQ(salvage(), "+2-1");
+    store_continued(4, 2);
+    store_entry(5, 2);
+    EXPECT_EQ(salvage(), "+2-1+4+5-4");
+}
+
 TEST_F(LogSalvageTest, ContinuesAfterAnInterruption) {
     store_entry(3);
     EXPECT_EQ(salvage(), "+2-1+3-2");

@@ -104,26 +104,16 @@ TEST_F(ShardsTest, OnlyTheLeaderHandsOver) {
     EXPECT_TRUE(members[2].delivers());
 }
 
-TEST(TakenPublishes, AnEntryHasTheMarksOfWhatIsWholeInIt) {
-    const cluster::NodeId node{2};
-    TakenPublishes taken;
-    EXPECT_TRUE(taken.take(node, {1, 1}, 10) && taken.take(node, {1, 2}, 11));
-    EXPECT_FALSE(taken.take(node, {1, 2}, 12));
-    EXPECT_TRUE(taken.marks_before(10).empty());
-    EXPECT_EQ(taken.marks_before(11).at(node).number, 1u);
-    EXPECT_EQ(taken.marks_before(12).at(node).number, 2u);
-}
-
 TEST(TakenPublishes, TheNextLeaderKnowsThatAllAfterTheLastRejectionWereAccepted) {
     const cluster::NodeId node{2};
     TakenPublishes first;
     for (std::uint64_t number = 5; number <= 8; ++number) {
-        ASSERT_TRUE(first.take(node, {1, number}, number));
+        ASSERT_TRUE(first.take(node, {1, number}));
         first.note_answer(node, {1, number}, number != 6);
         EXPECT_EQ(first.was_accepted(node, {1, 5}), number == 5);
     }
     Bytes encoded;
-    append_marks(encoded, first.marks_before(9));
+    append_marks(encoded, first.marks());
     PublishMarks committed;
     read_marks(encoded, committed);
     const TakenPublishes next(committed);
