@@ -26,6 +26,7 @@ ApplicationOptions Node::options() {
         {"cluster.listener", fmt::format("127.0.0.1:{}", host.port(kPeerService))},
         {"cluster.secret", "the secret of a simulated cluster"},
         {"cluster.replicate", "quorum"},
+        {"queue_leader_locator", "client-local"},
         // A shard then keeps only some dozens of messages in its log.
         {"vm_memory_high_watermark.absolute", "32MiB"}};
     Result<Config> config = load_config(sources);

@@ -128,6 +128,8 @@ class Round:
         # With lanes, the links of queues are not on the core's thread.
         if (self.seed + node.number) % 4 == 0:
             settings.append("io_threads=2")
+        if self.seed % 2 == 1:
+            settings.append("queue_leader_locator=client-local")
         # Released versions do not know it.
         if self.replicate:
             settings.append(f"cluster.replicate={self.replicate}")

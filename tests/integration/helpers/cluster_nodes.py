@@ -122,6 +122,8 @@ class Cluster:
             f"cluster_formation.classic_config.nodes.{i + 1}="
             f"{node.advertised or f'127.0.0.1:{node.port}'}" for i, node in enumerate(self.nodes)]
         self.ended = threading.Event()
+        # A node leads the queues that are declared at it, so that tests can choose their shards.
+        self.placement = ["queue_leader_locator=client-local"]
 
     def discover_by(self, service):
         """Starts it (discovery_services.py)."""
@@ -130,7 +132,7 @@ class Cluster:
 
     def settings(self, node, secret=SECRET, cluster_name=None):
         out = [f"cluster.listener=127.0.0.1:{node.port}", f"cluster.secret={secret}",
-               "log.console.level=debug", *self.discovery, *node.settings]
+               "log.console.level=debug", *self.discovery, *self.placement, *node.settings]
         if node.advertised:
             out.append(f"cluster.advertise={node.advertised}")
         if self.replicate:
