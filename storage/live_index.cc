@@ -64,6 +64,11 @@ bool LiveIndex::may_live(const TargetRun& target) const {
     return std::max(first, end_of_run_at(entry->settled, first)) < target.run.end();
 }
 
+bool LiveIndex::all_live(const TargetRun& target) const {
+    return is_live({target.queue, target.run.first}) &&
+           end_of_run_at(find(target.queue)->settled, target.run.end() - 1) <= target.run.first;
+}
+
 bool LiveIndex::is_deleted(QueueUid queue) const {
     const Entry* entry = find(queue);
     return entry != nullptr && entry->deleted;

@@ -28,6 +28,7 @@ public:
     bool any_live(const std::vector<Target>& targets) const;
     /// False where none of them is live.
     bool may_live(const TargetRun& target) const;
+    bool all_live(const TargetRun& target) const;
 
     bool is_deleted(QueueUid queue) const;
     /// The first seq that may be alive; 0 where the queue is not known.

@@ -1,6 +1,7 @@
 #include "storage/journal/journal_index.h"
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 namespace lvt::storage {
@@ -75,9 +76,10 @@ void JournalIndex::forget(Lsn last) {
 std::uint64_t JournalIndex::live_bytes(const LiveIndex& live) const {
     std::uint64_t bytes = 0;
     for (const auto& [uid, queue] : queues_) {
-        for (const Stretch& one : queue.stretches) {
-            if (one.is_exact() && !one.is_repeat && live.is_live({uid, one.first}))
-                bytes += one.length;
+        Seq end = queue.high + 1;
+        for (const Stretch& one : queue.stretches | std::views::reverse) {
+            const SeqRun run{one.first, std::exchange(end, one.first) - one.first};
+            if (one.is_exact() && !one.is_repeat && live.all_live({uid, run})) bytes += one.length;
         }
     }
     for (const auto& [id, body] : bodies_) {

@@ -58,8 +58,8 @@ public:
     std::size_t memory_bytes() const { return stretches_ * sizeof(Stretch); }
     /// Returns true if so many queues alternate that even the inexact stretches take much memory.
     bool is_too_large() const { return memory_bytes() > 2 * budget_bytes_; }
-    /// Estimates the bytes of live messages. It judges a stretch by its first message, and a shared
-    /// slice by its first queue, and omits what it cannot locate exactly. So it tends to be low.
+    /// Estimates the bytes of live messages. It omits the stretches that are partly settled or not
+    /// exact, and judges a shared slice by its first queue. So it tends to be low.
     std::uint64_t live_bytes(const LiveIndex& live) const;
     /// Returns a lower bound of the queue's seqs in the journal, or nothing if it has none there.
     std::optional<Seq> first(QueueUid queue) const;

@@ -60,6 +60,18 @@ TEST(JournalIndex, CountsTheBytesOfLiveMessagesOnce) {
     EXPECT_EQ(index.live_bytes(LiveIndex()), 0u);
 }
 
+TEST(JournalIndex, CountsNoStretchThatIsPartlySettled) {
+    JournalIndex index;
+    index.add(CommitOutline{Lsn{1}, 900, {{kReadQueue, {1, 8}, {Lsn{1}, 1, 800}, 0}}});
+    index.add(CommitOutline{Lsn{2}, 900, {{kReadQueue, {9, 8}, {Lsn{2}, 1, 700}, 0}}});
+    const auto live_bytes = [&index](SeqRun settled) {
+        return index.live_bytes(LiveIndex({QueueState{kReadQueue, 17, 1, {settled}}}));
+    };
+    EXPECT_EQ(live_bytes({2, 7}), 700u);
+    EXPECT_EQ(live_bytes({16, 1}), 800u);
+    EXPECT_EQ(live_bytes({8, 2}), 0u);
+}
+
 TEST(JournalIndex, CountsThePiecesThatALiveMessageHasInTheJournal) {
     JournalIndex index;
     index.add(PiecePlace{5, 0, {Lsn{1}, 1, 1000}});
