@@ -128,7 +128,7 @@ Result<void> ClusterMember::recover() {
          [this] { server_->checkpoint(); },
          [this](std::vector<GroupMessage>& batch) { server_->send_to_groups(std::move(batch)); },
          [this](cluster::NodeId peer) {
-             server_->end_stream(peer, streams_[peer], "it is expelled");
+             server_->end_stream(peer, streams_[peer], "one of the two nodes has left service");
          }});
     return {};
 }

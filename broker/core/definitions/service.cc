@@ -19,6 +19,11 @@ void serve_until(CoreContext& core, Milliseconds end) {
     core.serves_until = end;
 }
 
+void end_stream(CoreContext& core, Peers& peers, RemoteNode& peer) {
+    peers.end_stream(peer);
+    core.output.expelled.push_back(peer.id);
+}
+
 }  // namespace
 
 void Service::check() {
@@ -81,6 +86,9 @@ void Service::leave() {
             if (session) sessions_.cut_off(*session, kOutOfService);
     }
     changes_.withdraw(Milliseconds::max());
+    // A stream would otherwise deliver its commands when it resumes.
+    for (const auto& [node, peer] : peers_.all())
+        if (peer->up) end_stream(core_, peers_, *peer);
     listener_.on_left_service();
     run_held_commands();
 }
@@ -89,9 +97,7 @@ void Service::on_definitions() {
     const ServiceList before = std::exchange(list_, nodes_in_service(core_.topology));
     for (const auto& [node, entry] : before) {
         RemoteNode* const peer = list_.contains(node) ? nullptr : peers_.reachable(node);
-        if (!peer || peer->starts != entry.starts) continue;
-        peers_.end_stream(*peer);
-        core_.output.expelled.push_back(node);
+        if (peer && peer->starts == entry.starts) end_stream(core_, peers_, *peer);
     }
     if (token_ == 0 || !changes_.is_applied(entry_proposal_)) return;
     const auto own = list_.find(core_.node.id);

@@ -22,10 +22,10 @@ public:
 
     /// After so many something is said, whether there is anything to say or not.
     static constexpr unsigned kLooksToSignOfLife = 8;
-    /// 10 s, as TCP has it for a peer that acknowledges nothing: a link on which nothing comes is dropped. So one half of which is gone is noticed
-    /// where proxies answer for a peer, too.
-    static constexpr unsigned kSilentLooksMax = 40;
-    /// As long again a stream waits for its next link: time for two dials that are not answered (PeerTransport::Options).
+    /// A link on which nothing comes for 5 s is dropped. What is stuck in it therefore cannot
+    /// arrive after its sender has left service and reported the failure.
+    static constexpr unsigned kSilentLooksMax = 20;
+    /// A stream waits 10 s for its next link: time for two dials that are not answered.
     static constexpr unsigned kUnlinkedLooksMax = 40;
     /// 2, 4, 8 ms and so on after a link has gone: a process that is killed closes its links before the port where it listens, or after.
     static constexpr unsigned kProbesMax = 8;

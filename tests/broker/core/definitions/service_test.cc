@@ -95,6 +95,19 @@ TEST_P(ServiceTest, AChangeThatHasFailedNeverApplies) {
     EXPECT_EQ(nodes.client(0).get(1, "q").value().body, "0");
 }
 
+TEST_P(ServiceTest, AForwardedCommandThatHasFailedNeverRuns) {
+    nodes.stall(1, 0);
+    client.send(1, amqp::QueuePurge{.queue = "q"});
+    pass(10);
+    nodes.hold_metadata(1, true);
+    pass(10'100);
+    EXPECT_TRUE(std::holds_alternative<amqp::ConnectionClose>(client.take_all().back().method));
+    nodes.unstall_all();
+    nodes.hold_metadata(1, false);
+    pass(1000);
+    EXPECT_EQ(rest(), numbers(0, 3));
+}
+
 TEST_P(ServiceTest, AnOperatorChangesNothingAtANodeThatIsOutOfService) {
     nodes.hold_metadata(0, true);
     pass(10'100);

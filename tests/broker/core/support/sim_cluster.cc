@@ -337,10 +337,25 @@ void SimCluster::add_metadata_steps(Node& node, std::vector<std::function<bool()
     }
 }
 
-bool SimCluster::step() {
-    for (std::size_t i = 0; i < nodes_.size(); ++i)
-        for (const cluster::NodeId other : std::exchange(node(i).expelled_, {}))
+void SimCluster::follow_service() {
+    for (std::size_t i = 0; i < nodes_.size(); ++i) {
+        for (const cluster::NodeId other : std::exchange(node(i).expelled_, {})) {
             cut(i, index_of(other));
+            ended_.emplace(i, index_of(other));
+        }
+    }
+    const auto is_away = [this](std::size_t i) {
+        return nodes_[i].frozen || nodes_[i].metadata_held;
+    };
+    std::erase_if(ended_, [&](const auto& pair) {
+        if (is_away(pair.first) || is_away(pair.second)) return false;
+        if (!joined(pair.first, pair.second)) join(pair.first, pair.second);
+        return true;
+    });
+}
+
+bool SimCluster::step() {
+    follow_service();
     for (std::size_t i = 0; i < nodes_.size(); ++i) collect(i);
     std::vector<std::function<bool()>> possible;
     if (!packets_.empty() && packets_.front().due <= elapsed_) {

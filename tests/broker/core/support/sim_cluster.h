@@ -135,6 +135,7 @@ private:
     };
 
     bool step();
+    void follow_service();
     void add_metadata_steps(Node& node, std::vector<std::function<bool()>>& possible);
     void collect(std::size_t index);
     std::size_t index_of(cluster::NodeId id) const;
@@ -163,6 +164,8 @@ private:
     Milliseconds elapsed_{0};
     std::set<std::pair<std::size_t, std::size_t>> muted_;
     std::set<std::pair<std::size_t, std::size_t>> stalled_;
+    /// The cores have ended these streams. They begin again when both nodes reach the cluster.
+    std::set<std::pair<std::size_t, std::size_t>> ended_;
     std::uint64_t last_stream_ = 0;
     std::size_t links_lost_ = 0;
 };
