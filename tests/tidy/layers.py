@@ -31,8 +31,8 @@ FOLDER_FILES_MAX = 44
 
 # A lower layer defines each of these interfaces, and a higher one implements it.
 CALLBACKS = {"DurableStore", "File", "LaneListener", "Link", "ListedConnection",
-             "MessageMover", "PeerListener", "QueueListener", "SessionListener", "ShardListener",
-             "ShardLog", "SocketEvents", "WaiterListener"}
+             "MessageMover", "PeerListener", "QueueListener", "ServiceListener", "SessionListener",
+             "ShardListener", "ShardLog", "SocketEvents", "WaiterListener"}
 # A lower layer holds pointers to these classes, and never follows them.
 BACK_POINTERS = {"ChannelState", "Exchange", "KeyRule", "SessionState", "VirtualHost"}
 # The components of each set form one data structure, and may include each other.

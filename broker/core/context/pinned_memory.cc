@@ -1,6 +1,6 @@
 #include "broker/core/context/pinned_memory.h"
 
-#include "broker/core/queue/heap_size.h"
+#include "protocol/base/heap_size.h"
 
 #include <fmt/format.h>
 

@@ -1,7 +1,7 @@
 #include "broker/core/matching/topic_trie.h"
 
-#include "broker/core/queue/heap_size.h"
 #include "protocol/base/assert.h"
+#include "protocol/base/heap_size.h"
 #include "protocol/base/string_hash.h"
 
 #include <boost/container/flat_map.hpp>

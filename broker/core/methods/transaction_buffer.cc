@@ -1,7 +1,7 @@
 #include "broker/core/methods/transaction_buffer.h"
 
 #include "broker/core/context/sessions.h"
-#include "broker/core/queue/heap_size.h"
+#include "protocol/base/heap_size.h"
 
 #include <fmt/format.h>
 

@@ -2,10 +2,10 @@
 
 #include "broker/core/matching/consistent_hash.h"
 #include "broker/core/matching/header_index.h"
-#include "broker/core/queue/heap_size.h"
 #include "broker/core/topology/policy.h"
 #include "broker/core/topology/topology.h"
 #include "broker/core/topology/vhost_parameter.h"
+#include "protocol/base/heap_size.h"
 
 #include <algorithm>
 #include <variant>

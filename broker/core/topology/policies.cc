@@ -1,7 +1,7 @@
 #include "broker/core/topology/policies.h"
 
-#include "broker/core/queue/heap_size.h"
 #include "protocol/base/assert.h"
+#include "protocol/base/heap_size.h"
 
 #include <algorithm>
 #include <cctype>

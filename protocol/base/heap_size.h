@@ -5,7 +5,7 @@
 
 #include <cstdint>
 
-namespace lvt::broker {
+namespace lvt {
 
 /// Returns the memory that a Bytes with this text takes outside the object itself.
 constexpr std::uint64_t heap_size(ByteView text) {
@@ -14,4 +14,4 @@ constexpr std::uint64_t heap_size(ByteView text) {
     return text.size() <= kInlineBytesMax ? 0 : (text.size() + 24) / 16 * 16;
 }
 
-}  // namespace lvt::broker
+}  // namespace lvt
