@@ -170,7 +170,11 @@ TEST_P(WaitingDeletionTest, ACloseFailsIfTheBrokerEndsItsConnectionMeanwhile) {
 TEST_P(WaitingDeletionTest, ARefusalDropsTheCommandsBehindItAndFailsTheClose) {
     publish_numbers(home, "work", 0, 1);
     pass(300);
+    // The close must arrive before the refusal.
+    nodes.stall(1, 0);
     delete_publish_and_close(client);
+    pass(10);
+    nodes.unstall_all();
     pass(300);
     EXPECT_EQ(client.expect<amqp::ChannelClose>().reply_code, 406);
     EXPECT_EQ(client.expect<amqp::ConnectionClose>().reply_code, 320);

@@ -173,6 +173,7 @@ void SimCluster::link(std::size_t one, std::size_t other) {
 void SimCluster::lose_link(std::size_t one, std::size_t other) {
     ++links_lost_;
     for (const auto& [at, peer] : {std::pair(one, other), std::pair(other, one)}) {
+        if (stalled_.contains({peer, at})) continue;
         Side& side = nodes_[at].sides.at(peer);
         for (std::size_t count = random_engine_() % (side.inbox.size() + 1); count > 0; --count)
             take_frame(at, peer);
