@@ -386,7 +386,7 @@ void ClusterServer::Node::on_formation_frame(std::uint64_t link, ByteView payloa
 
 void ClusterServer::Node::serve() {
     if (!formation_->has_address() && !removed_ && !failed_) return await_address();
-    if (serving_ || failed_ || idle_ || awaits_probe() || !has_log_) return;
+    if (!begun_ || serving_ || failed_ || idle_ || awaits_probe() || !has_log_) return;
     serving_ = true;
     formation_->tick(now_ms());
     if (membership_) membership_->tick(now_ms());
