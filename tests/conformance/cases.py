@@ -18,6 +18,7 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1] / "integration/helpers"))
+import brokers  # noqa: E402
 import client  # noqa: E402
 import rows as known_rows  # noqa: E402
 from transcript import Transcript  # noqa: E402
@@ -27,13 +28,14 @@ CASES = {}
 
 
 class CaseInfo:
-    def __init__(self, script, rows, differs, alone):
+    def __init__(self, script, rows, differs, alone, recorded_as):
         self.name = script.__name__
         self.topic = script.__module__.removesuffix("_cases")
         self.script = script
         self.rows = rows
         self._differs = differs
         self.alone = alone
+        self.recorded_as = recorded_as
 
     def is_for(self, reference):
         """Whether the case is compared with this RabbitMQ. A topic's file may name the versions."""
@@ -51,14 +53,17 @@ class CaseInfo:
         return " ".join((self.script.__doc__ or self.name).split())
 
 
-def case(*rows, differs=None, alone=False):
+def case(*rows, differs=None, in_cluster=None, alone=False):
     """Registers a script. `rows` are those of the sheet (rows.py) that it covers; `differs` is why Leveret's
-    transcript is another on purpose, or a dict of such reasons by rabbitmq_compatibility; an `alone` case has the broker to itself."""
+    transcript is another on purpose, or a dict of such reasons by rabbitmq_compatibility; an `alone` case has the broker to itself.
+    `in_cluster` takes the place of `differs` when Leveret runs as a member of a cluster."""
     def register(script):
         unknown = [row for row in rows if row not in known_rows.ROWS]
         assert not unknown, f"{script.__name__}: no such row {unknown}"
         assert script.__name__ not in CASES, f"two cases are called {script.__name__}"
-        CASES[script.__name__] = CaseInfo(script, rows, differs, alone)
+        has_own = brokers.IN_A_CLUSTER and in_cluster
+        CASES[script.__name__] = CaseInfo(script, rows, in_cluster if has_own else differs, alone,
+                                          "cluster" if has_own else "leveret")
         return script
     return register
 

@@ -205,7 +205,8 @@ def cancel_notify_then_ack(t):
     channel.cancel("a")
 
 
-@case("1.3/cancel-notify", "1.2/exclusive")
+@case("1.3/cancel-notify", "1.2/exclusive",
+      in_cluster="delete-ok waits until every node has applied the deletion, so the cancel comes first")
 def cancel_notify_on_own_delete(t):
     """The deleting channel's own consumer is told before delete-ok or after: as RabbitMQ does it."""
     channel = t.connect().channel()

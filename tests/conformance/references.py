@@ -20,7 +20,7 @@ class Reference:
     frame_max_min: int
 
     def recording_path(self, topic, broker="rabbitmq"):
-        return self.recordings / ("" if broker == "rabbitmq" else "leveret") / f"{topic}.txt"
+        return self.recordings / ("" if broker == "rabbitmq" else broker) / f"{topic}.txt"
 
     def comparable(self, lines):
         """Leveret always adds x-last-death-*, as RabbitMQ does since 3.13, and x-acquired-count,

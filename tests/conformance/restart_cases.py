@@ -12,7 +12,8 @@ def _restart(t):
 
 
 @case("1.3/restart", alone=True,
-      differs={"4.2": "RabbitMQ 4.2 keeps a transient exchange over a restart"})
+      differs={"4.2": "RabbitMQ 4.2 keeps a transient exchange over a restart"},
+      in_cluster={"3.13": "A cluster keeps a transient exchange over a restart"})
 def restart_keeps_what_is_durable(t):
     """Durable exchanges, queues and bindings stay, with persistent messages in order; the rest goes."""
     channel = t.connect().channel(awaits_confirms=True)

@@ -61,7 +61,7 @@ def pending_names():
 
 def is_as_declared(info, got, reference):
     return info.differs(reference) and \
-        read_recording(reference.recording_path(info.topic, "leveret")).get(info.name) == got
+        read_recording(reference.recording_path(info.topic, info.recorded_as)).get(info.name) == got
 
 
 def write_pending(transcripts, reference):
@@ -121,7 +121,7 @@ def judge(info, got, recorded, pending, reference):
     if info.differs(reference):
         if got == expected:
             return "is the same now: it must not declare a difference any more"
-        expected = read_recording(reference.recording_path(info.topic, "leveret")).get(info.name)
+        expected = read_recording(reference.recording_path(info.topic, info.recorded_as)).get(info.name)
         if expected is None:
             return "declares a difference that is not recorded (run.py --record-differences)"
         return None if got == expected else diff(expected, got, "Leveret, recorded", "Leveret, now")
@@ -172,10 +172,11 @@ def against_leveret(topics, options, reference):
 
 
 def record_differences(topic, chosen, got, reference):
-    path = reference.recording_path(topic, "leveret")
+    broker = "cluster" if brokers.IN_A_CLUSTER else "leveret"
+    path = reference.recording_path(topic, broker)
     kept = read_recording(path)
     declared = {info.name for info in cases.CASES.values()
-                if info.topic == topic and info.differs(reference)}
+                if info.topic == topic and info.differs(reference) and info.recorded_as == broker}
     kept.update({info.name: got[info.name] for info in chosen if info.differs(reference)})
     write_recording(path, "# Leveret, where it differs on purpose",
                     {name: lines for name, lines in kept.items() if name in declared})
