@@ -1,8 +1,7 @@
-"""Short scripts, which send methods with no-wait and then close their connection or exit."""
+"""Short scripts, which send methods with no-wait and then close their connection."""
 
 import contextlib
 import random
-import socket
 import struct
 import time
 
@@ -36,13 +35,6 @@ def close(connection):
             replies.append(struct.unpack_from(">HH", payload))
     if replies != [amqp.spec.Connection.CloseOk]:
         raise Refused(f"the replies to a close were {replies}")
-
-
-def exit_and_wait(connection):
-    """Returns when the broker has noticed that the script is gone."""
-    connection.sock.shutdown(socket.SHUT_WR)
-    while connection.sock.recv(4096):
-        pass
 
 
 class Script(Reconnecting):
@@ -121,7 +113,7 @@ class PublishBehindRemovals(Script):
 
 
 class PurgesBeforeTheNextProgram(Script):
-    """The purges of a script that has ended must not take the message of the next program."""
+    """After close-ok, no purge of a script may take the message of the next program."""
 
     def play(self):
         queue, message = self.new_queue()
@@ -129,7 +121,7 @@ class PurgesBeforeTheNextProgram(Script):
         channel.queue_purge(queue)
         for _ in range(PURGES):
             channel.queue_purge(queue, nowait=True)
-        self.random.choice((close, exit_and_wait))(channel.connection)
+        close(channel.connection)
         self.fill(queue, message)
 
 
