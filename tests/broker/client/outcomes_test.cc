@@ -280,18 +280,15 @@ TEST(Publishes, DoNotOvertakeAnAckThatWaitsBehindACommit) {
 }
 
 TEST(Publishes, TimeOutBehindAStalledAckOnlyIfTheyHaveItsId) {
-    TestBroker cluster =
-        TestBroker::start(
-            {.like = "leveret", .nodes = 3, .settings = {{"cluster.replicate", "none"}}})
-            .value();
+    TestBroker mq = TestBroker::start({.like = "leveret"}).value();
     Collector<Delivery> got;
-    Client::connect(cluster.node(1).amqp_uri()).value().declare_queue("jobs").value();
-    Client client = cluster.connect({.timeout = 6s}).value();
+    Client client = mq.connect({.timeout = 6s}).value();
+    client.declare_queue("jobs", {.arguments = {{"x-queue-type", "quorum"}}}).value();
     client.declare_queue("local", {.exclusive = true}).value();
     const Consumer worker = client.consume("jobs", {.transactional = true}, got.sink()).value();
     client.publish({"", "jobs", "", {.headers = {{"x-deduplication-header", 1}}}}).value();
     Delivery job = got.take();
-    cluster.isolate(1);
+    mq.fault({.on = "tx.commit", .action = Fault::hold});
     job.ack();
     EXPECT_TRUE(client.publish({"", "local", "", {.headers = {{"x-deduplication-header", 2}}}}));
     EXPECT_EQ(
