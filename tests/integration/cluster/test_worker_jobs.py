@@ -305,7 +305,9 @@ class Partitions(JobsCase):
         worker.consume("jobs")
         tags = [worker.read_delivery().tag for _ in range(15)]
         with suspended(other):
-            self.cut_peer_connections()
+            # A failover must requeue the jobs, because an expulsion would end the worker too.
+            await_true(lambda: self.cut_peer_connections()
+                       or "stopped leading shard" in leader.log(), leader.log)
             worker.ack(tags[-1], multiple=True)
             await_true(lambda: depth(producer, "jobs") == len(tags), leader.log)
             for _ in range(100):

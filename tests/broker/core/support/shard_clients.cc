@@ -1,5 +1,6 @@
 #include "tests/broker/core/support/shard_clients.h"
 
+#include "broker/core/definitions/service.h"
 #include "broker/core/peer/peer_item.h"
 #include "protocol/amqp/properties.h"
 
@@ -191,7 +192,10 @@ bool ShardClient::poll() {
             return false;
         } else if (const auto* const close = std::get_if<amqp::ConnectionClose>(&one.method)) {
             EXPECT_EQ(close->reply_code, 320) << close->reply_text;
-            EXPECT_TRUE(closing_ || mode_ == Mode::unconfirmed) << close->reply_text;
+            // A node that is frozen or cut off for ten seconds leaves service.
+            EXPECT_TRUE(
+                closing_ || mode_ == Mode::unconfirmed || close->reply_text.contains(kOutOfService))
+                << close->reply_text;
             return false;
         } else {
             EXPECT_FALSE(std::holds_alternative<amqp::BasicCancel>(one.method));
