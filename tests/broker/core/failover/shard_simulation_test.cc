@@ -105,8 +105,10 @@ private:
         if (count_ == kFounders && pick(40) == 0) return change_member(node);
         if (pick(10) < 4)
             disturb(node, (node + 1 + pick(count_ - 1)) % count_);
-        else
+        else if (nodes_.node(node).core().is_serving(nodes_.node(node).clock().now()))
             use(node);
+        else
+            pass_time();
         expect_one_leader();
         expect_same_at_same_index();
     }
@@ -263,12 +265,19 @@ private:
         clients_[node].reset();
         nodes_.wake(node);
         nodes_.crash(node, pick(nodes_.node(node).store().unsynced() + 1));
+        enter_service(node);
+    }
+    void enter_service(std::size_t node) {
+        SimBroker& broker = nodes_.node(node);
+        broker.core().on_joined(broker.clock().now());
+        broker.end_turn();
     }
     void stop(std::size_t node) {
         poll(node);
         stream_->lose(node);
         clients_[node].reset();
         nodes_.stop(node);
+        enter_service(node);
     }
     void crash_all() {
         for (std::size_t node = 0; node < count_; ++node) crash(node);
