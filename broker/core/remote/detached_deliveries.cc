@@ -34,7 +34,8 @@ void DetachedDeliveries::announce(NodeId shard) {
         return queue && queue->home == shard;
     };
     sessions_.for_each_channel([&](ChannelState& channel) {
-        if (!channel.remote) return;
+        // Nothing would release what has reached a channel after its end.
+        if (!channel.remote || channel.remote->end) return;
         RemoteChannel& remote = *channel.remote;
         for (const auto& [delivery, message] : remote.pending_acks.unacked) {
             // An active consumer claims its own deliveries when it attaches to the leader.

@@ -6,6 +6,22 @@ namespace {
 
 INSTANTIATE_TEST_SUITE_P(Modes, FailoverTest, remote_modes(), name_of_mode);
 
+TEST_P(FailoverTest, AClosedChannelHoldsNoDeliveryThatHasCrossedItsClose) {
+    client.call<amqp::BasicQosOk>(1, amqp::BasicQos{0, 1, false});
+    client.consume(1, "q");
+    pass(100);
+    nodes.stall(0, 1);
+    client.ack(1, 1);
+    pass(100);
+    nodes.stall(1, 0);
+    client.drop();
+    pass(10);
+    nodes.unstall_all();
+    nodes.stall(1, 0);
+    kill_leader();
+    EXPECT_TRUE(std::ranges::contains(rest(), "1"));
+}
+
 TEST_P(FailoverTest, CloseOkWaitsUntilTheAcksOfACancelledConsumerAreCommitted) {
     client.consume(1, "q");
     ASSERT_EQ(deliveries(client).size(), 3u);
