@@ -38,6 +38,7 @@ leveret_library(leveret_rocks_store
         rocksdb/process_exit.cc
         rocksdb/table_check.cc
         rocksdb/table_repair.cc
+        rocksdb/lane_spans.cc
         rocksdb/table_sweeper.cc
         store/cold_reader.cc
         store/cold_store.cc

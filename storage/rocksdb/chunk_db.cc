@@ -2,6 +2,7 @@
 
 #include "storage/named_thread.h"
 #include "storage/rocksdb/compression_choice.h"
+#include "storage/rocksdb/lane_spans.h"
 #include "storage/rocksdb/live_filter.h"
 #include "storage/rocksdb/patient_files.h"
 #include "storage/rocksdb/process_exit.h"
@@ -22,6 +23,7 @@
 #include <rocksdb/advanced_cache.h>
 #endif
 
+#include <algorithm>
 #include <array>
 #include <atomic>
 #include <cstdarg>
@@ -36,6 +38,10 @@ namespace {
 
 constexpr std::size_t kSpaces = 4;
 constexpr std::array<const char*, kSpaces> kSpaceNames{"default", "state", "msgs", "bodies"};
+/// A scan of a lane takes this many tables that begin behind its start.
+constexpr std::size_t kTablesAhead = 6;
+
+using TableFilter = std::function<bool(const rocksdb::TableProperties&)>;
 
 /// RocksDB takes no null for an empty one.
 rocksdb::Slice slice(ByteView view) {
@@ -124,10 +130,12 @@ private:
 class CursorOfRocks final : public ChunkDb::Cursor {
 public:
     CursorOfRocks(
-        rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family, Bytes lower, Bytes upper, Path dir)
+        rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family, Bytes lower, Bytes upper, Path dir,
+        TableFilter filter = nullptr)
         : lower_(std::move(lower)), upper_(std::move(upper)), dir_(std::move(dir)) {
         rocksdb::ReadOptions options;
         options.fill_cache = false;
+        options.table_filter = std::move(filter);
         // The store deletes no ranges, so no table needs to be asked for them.
         options.ignore_range_deletions = true;
         lower_slice_ = slice(lower_);
@@ -227,6 +235,8 @@ public:
         return std::make_unique<CursorOfRocks>(
             *db_, family(space), std::move(lower), std::move(upper), options_.dir);
     }
+
+    LaneScan scan_lane(QueueUid queue, LaneKey lane, Seq from) override;
 
     std::uint64_t version() override {
         std::uint64_t versions = 0;
@@ -415,9 +425,39 @@ rocksdb::ColumnFamilyOptions ChunkDbOfRocks::family_options(Space space) {
     if (space == Space::messages) {
         CompressionChoice::configure(options, compression_);
         options.compaction_filter_factory = message_filter_;
+        options.table_properties_collector_factories.push_back(make_span_collector());
     }
     if (space == Space::bodies) options.compaction_filter_factory = body_filter_;
     return options;
+}
+
+ChunkDb::LaneScan ChunkDbOfRocks::scan_lane(QueueUid queue, LaneKey lane, Seq from) {
+    const Bytes lower = chunk_key(queue, lane, 0);
+    const auto open = [&](std::optional<Seq> end, TableFilter filter) {
+        Bytes upper = end ? chunk_key(queue, lane, *end) : lane_end_key(queue, lane);
+        return std::make_unique<CursorOfRocks>(
+            *db_,
+            family(Space::messages),
+            lower,
+            std::move(upper),
+            options_.dir,
+            std::move(filter));
+    };
+    // A new cursor shows its filter each table of level 0. Any end is correct, so others may lack.
+    std::vector<Seq> starts;
+    (void)open(std::nullopt, [&](const rocksdb::TableProperties& table) {
+        const std::optional<LaneSpan> span = find_span(table, lower);
+        if (span && span->first > from) starts.push_back(span->first);
+        return false;
+    });
+    std::ranges::sort(starts);
+    const auto end =
+        starts.size() > kTablesAhead ? std::optional(starts[kTablesAhead]) : std::nullopt;
+    const auto is_needed = [lower, from, end](const rocksdb::TableProperties& table) {
+        const std::optional<LaneSpan> span = find_span(table, lower);
+        return span && span->last >= from && (!end || span->first < *end);
+    };
+    return {open(end, is_needed), end};
 }
 
 Result<bool> ChunkDbOfRocks::sweep(bool is_thorough) {

@@ -6,6 +6,7 @@
 #include "protocol/base/log_sink.h"
 #include "storage/fs.h"
 #include "storage/live_index.h"
+#include "storage/rocksdb/chunk.h"
 #include "storage/store_options.h"
 
 #include <functional>
@@ -89,6 +90,13 @@ public:
         virtual Result<void> status() const = 0;
     };
 
+    /// A cursor over a part of a lane.
+    struct LaneScan {
+        std::unique_ptr<Cursor> cursor;
+        /// The cursor has no chunk that begins here or later. This is empty if it has them all.
+        std::optional<Seq> end;
+    };
+
     /// These are names in the database's directory.
     struct Files {
         std::vector<std::string> tables;
@@ -110,6 +118,9 @@ public:
     virtual void delete_kept_files() = 0;
     virtual Result<std::optional<Bytes>> get(Space space, ByteView key) = 0;
     virtual std::unique_ptr<Cursor> scan(Space space, Bytes lower, Bytes upper) = 0;
+    /// Opens only the next few tables that have messages of the lane from `from` on. The cursor may
+    /// lack any chunk that ends before `from`.
+    virtual LaneScan scan_lane(QueueUid queue, LaneKey lane, Seq from) = 0;
     /// Returns a number that rises with every write and every change of the tables. While it stays
     /// the same, an older cursor sees what a new one would, and keeps no deleted table on disk.
     virtual std::uint64_t version() = 0;

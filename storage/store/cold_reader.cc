@@ -11,14 +11,11 @@ constexpr std::size_t kOpenScansMax = 4;
 /// One lane's messages from a seq on.
 class LaneReader {
 public:
-    LaneReader(ChunkDb& db, QueueUid queue, LaneKey lane)
-        : queue_(queue),
-          lane_(lane),
-          cursor_(db.scan(
-              ChunkDb::Space::messages, chunk_key(queue, lane, 0), lane_end_key(queue, lane))) {}
+    LaneReader(ChunkDb& db, QueueUid queue, LaneKey lane) : db_(&db), queue_(queue), lane_(lane) {}
 
-    /// To the first message that is not below `from`.
+    /// To the first message that is not below `from`, which must not be below an earlier one.
     Result<void> start(Seq from) {
+        if (!cursor_ || (end_ && from >= *end_)) open_cursor(from);
         const Bytes key = chunk_key(queue_, lane_, from);
         cursor_->seek(key);
         // The chunk that holds it may begin before it. A seek back reads a block of each table.
@@ -58,10 +55,26 @@ public:
     }
 
 private:
+    void open_cursor(Seq from) {
+        ChunkDb::LaneScan scan = db_->scan_lane(queue_, lane_, from);
+        cursor_ = std::move(scan.cursor);
+        end_ = scan.end;
+    }
+
+    /// Returns false at the end of the lane, or after an error. It may replace the cursor.
+    bool has_chunk() {
+        while (!cursor_->valid() && end_ && cursor_->status().has_value()) {
+            const Seq from = *end_;
+            open_cursor(from);
+            cursor_->seek(chunk_key(queue_, lane_, from));
+        }
+        return cursor_->valid();
+    }
+
     Result<void> open_chunk() {
         current_.reset();
         copy_ = {};
-        for (; cursor_->valid(); cursor_->next()) {
+        for (; has_chunk(); cursor_->next()) {
             const Result<ChunkReader> chunk = ChunkReader::open(cursor_->value(), lane_.priority);
             // The core notices the messages that are missing with a chunk that cannot be decoded.
             if (chunk.has_error() && chunk.error().kind == ErrorKind::corrupt) continue;
@@ -75,9 +88,12 @@ private:
         return cursor_->status();
     }
 
+    ChunkDb* db_;
     QueueUid queue_;
     LaneKey lane_;
+    /// These two are a ChunkDb::LaneScan.
     std::unique_ptr<ChunkDb::Cursor> cursor_;
+    std::optional<Seq> end_;
     std::optional<ChunkReader> chunk_;
     std::optional<ChunkMessage> current_;
     SharedBytes copy_;

@@ -1,6 +1,6 @@
 // ColdReader answers reads of the messages that have been retired.
 //
-// Opening a cursor costs a seek in every table of level 0. So a read leaves its cursors open, and
+// Opening a cursor costs a look at every table of level 0. So a read leaves its cursors open, and
 // the read that continues it takes them over.
 #pragma once
 

@@ -183,6 +183,24 @@ TEST_F(ColdReaderTest, AContinuedReadFindsWhatWasWrittenMeanwhile) {
     EXPECT_EQ(read(2, 1000), (std::vector<Seq>{2, 3, 4}));
 }
 
+TEST_F(ColdReaderTest, AReadFindsAllOfALaneThatIsSpreadOverManyTables) {
+    std::vector<Seq> all;
+    for (Seq first = 1; first < 90; first += 4) {
+        ChunkBuilder chunk;
+        for (const Seq seq : {first, first + 2}) chunk.add({all.emplace_back(seq), {}, "content"});
+        ChunkDb::Batch batch;
+        batch.put(ChunkDb::Space::messages, chunk_key(kQueue, {}, first), chunk.take());
+        ASSERT_TRUE(db->write(batch).has_value());
+        lanes.raise({}, first + 2);
+        flush();
+    }
+    EXPECT_TRUE(db->scan_lane(kQueue, {}, 1).end.has_value());
+    for (Seq from = 1; from < 95; ++from) {
+        std::erase(all, from - 1);
+        EXPECT_EQ(read(from, 1000), all) << from;
+    }
+}
+
 TEST_F(ColdReaderTest, CursorsAreOutdatedOnceTheirTablesAreReplaced) {
     store({}, {1, 2, 3});
     flush();
