@@ -11,6 +11,7 @@
 #include <algorithm>
 #include <array>
 #include <ranges>
+#include <unordered_set>
 
 namespace lvt::broker {
 namespace {
@@ -334,14 +335,10 @@ Result<void> Topology::apply_one(const DeleteBinding& command) {
 }
 
 void Topology::drop_bindings_to(const std::vector<Exchange*>& sources, Destination destination) {
-    std::vector<Exchange*> distinct;
-    for (Exchange* const source : sources) {
-        if (std::find(distinct.begin(), distinct.end(), source) == distinct.end()) {
-            distinct.push_back(source);
-        }
-    }
+    std::unordered_set<const Exchange*> seen;
     const Bytes& name = destination.queue ? destination.queue->name : destination.exchange->name();
-    for (Exchange* const source : distinct) {
+    for (Exchange* const source : sources) {
+        if (!seen.insert(source).second) continue;
         // Bindings are ordered by destination first.
         const BindingKey from{destination.queue != nullptr, name, {}, {}};
         std::vector<BindingKey> keys;
@@ -573,15 +570,16 @@ void Topology::append_definitions(ByteView vhost, std::vector<MetadataCommand>& 
     for (const bool of_operator : {false, true}) {
         for (const auto& [policy_name, policy] :
              of_operator ? all.operator_policies : all.policies) {
-            out.push_back(PutPolicy{
-                name,
-                policy_name,
-                of_operator,
-                policy.pattern,
-                policy.apply_to,
-                policy.priority,
-                policy.definition,
-                policy.needs_all_keys});
+            out.push_back(
+                PutPolicy{
+                    name,
+                    policy_name,
+                    of_operator,
+                    policy.pattern,
+                    policy.apply_to,
+                    policy.priority,
+                    policy.definition,
+                    policy.needs_all_keys});
         }
     }
 }
