@@ -9,6 +9,8 @@ function(leveret_micro_bench file)
     endif()
 endfunction()
 
+leveret_micro_bench(micro/client_growth_bench.cc
+    LIBRARIES leveret_c_interface leveret_app leveret_config)
 leveret_micro_bench(micro/core_bench.cc LIBRARIES leveret_core)
 leveret_micro_bench(micro/move_in_bench.cc LIBRARIES leveret_core)
 leveret_micro_bench(micro/protocol_bench.cc LIBRARIES leveret_protocol)
