@@ -96,7 +96,13 @@ constexpr auto kTableEntries = std::to_array<EntryRule>({
     {"OPTIONS-#.dbtmp"},
 });
 constexpr auto kIdentityEntries = std::to_array<EntryRule>(
-    {{"node"}, {"node.new"}, {"node.next"}, {"node.bak"}, {"node.bak.new"}});
+    {{"node"},
+     {"node.new"},
+     {"node.next"},
+     {"node.bak"},
+     {"node.bak.new"},
+     {"awaited"},
+     {"awaited.new"}});
 constexpr auto kSpareInodeEntries = std::to_array<EntryRule>({{"#"}});
 
 constexpr std::size_t kMemberIdDigits = 16;

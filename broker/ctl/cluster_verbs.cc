@@ -161,6 +161,12 @@ int run_recover_cluster(VerbContext& context) {
                             : "The backup is restored. Blank nodes can join now.\n");
     else
         print_recovery(context.out, report->as_object());
+    if (const auto* const old = report->as_object().if_contains("old_cluster_id");
+        old != nullptr && from_backup && !context.wants_json())
+        context.out << fmt::format(
+            "The other members {} the empty cluster {}, and join the new one.\n",
+            report_only ? "would leave" : "leave",
+            cell_text(*old));
     if (!context.wants_json() && report->as_object().contains("has_gaps"))
         context.out << "The backup lacks messages of some queues. `leveret verify` lists them.\n";
     const auto failure = report_only ? std::nullopt : start_recovered(context);

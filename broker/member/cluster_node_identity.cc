@@ -1,6 +1,7 @@
 // Keeps two processes from acting as one member, which copies of a data directory make possible.
 #include "broker/member/cluster_node.h"
 #include "broker/net/io/socket_address.h"
+#include "broker/node/cluster_recovery.h"
 #include "broker/node/set_aside.h"
 
 #include <algorithm>
@@ -17,6 +18,8 @@ Result<void> ClusterServer::Node::recall_predecessor(
     const cluster::NodeState& state, cluster::FormationOptions& options) {
     cluster::NodeState last = state;
     if (!state.cluster) {
+        LVT_TRY_ASSIGN(options.rejoins, awaited_cluster(config_.data_dir));
+        if (options.rejoins != cluster::ClusterId{}) return {};
         LVT_TRY_ASSIGN(std::vector<SetAside> found, list_set_aside(config_.data_dir));
         if (found.empty()) return {};
         last = std::move(found.back().state);

@@ -239,7 +239,7 @@ void Formation::seek_cluster() {
         return node_.status(
             LogLevel::warning,
             fmt::format(
-                "this node has set its damaged data aside, and waits for a member of cluster {}",
+                "this node has no data, and waits for a member of cluster {}",
                 to_text(node_.options.rejoins)));
     if (!member && !peers_.has_list() && !listings_.last_error().empty())
         return node_.status(

@@ -16,8 +16,8 @@ struct FormationOptions {
     std::uint32_t size_hint = 0;
     /// The node founds a cluster of its own, without asking anybody.
     bool alone = false;
-    /// This blank node replaces a member of this cluster, unless it is 0. Such a node never founds
-    /// a cluster or votes for one, because the old cluster has the data.
+    /// This blank node must join this cluster, unless it is 0. Such a node never founds a cluster or
+    /// votes for one, because that cluster has the data.
     ClusterId rejoins;
     /// These are the last known members of that cluster. They are dialled besides discovered nodes.
     std::vector<Peer> rejoin_members;

@@ -6,6 +6,7 @@
 #include "broker/node/backup_staging.h"
 #include "broker/node/cluster_recovery.h"
 #include "cluster/node/peer.h"
+#include "protocol/base/parse_number.h"
 #include "storage/named_thread.h"
 #include "storage/owned_entries.h"
 
@@ -116,24 +117,77 @@ std::string why_not_blank(const CallPtr& call) {
     if (!cluster)
         return "this broker is not configured for a cluster. Stop it, and replace its data "
                "directory with the backup";
-    if (!cluster->others.empty() || cluster->removed)
-        return "this node is or was a member of a cluster with other nodes. Restore the backup on "
-               "a blank node, before you start the others";
+    if (cluster->removed) return "this node was removed from its cluster. Reset it first";
     bool has_queues = false;
     call->topology().for_each_entry([&](const QueueEntry&) { has_queues = true; });
-    return has_queues ? "this node has queues or delaying exchanges. Reset it first" : "";
+    return has_queues ? "this node has queues or delaying exchanges. Restore the backup on a blank "
+                        "node, or on a cluster without queues"
+                      : "";
 }
 
-/// Makes the next start adopt the staged backup.
-Result<void> commit_restore(const CallPtr& call, const std::filesystem::path& backup) {
+/// Another member restores a backup, so this one gives up the empty cluster. Without the ID of the
+/// new cluster, it only says whether it would.
+void yield_to_restore(const CallPtr& call) {
+    if (const std::string refusal = why_not_blank(call); !refusal.empty())
+        return call->unavailable(refusal);
+    const auto id = parse_number<std::uint64_t>(string_field(call->body, "cluster"), 16);
+    if (!id) return call->done(204);
     const NodeContext& node = node_of(call);
-    // The node may have joined a cluster while the backup was copied.
-    if (std::string refusal = why_not_blank(call); !refusal.empty()) {
-        discard_staged_backup(node.config.data_dir);
-        return Error{ErrorKind::invalid, std::move(refusal)};
+    const Result<void> marked = mark_cluster_recovery(
+        node.config.data_dir, RecoverFrom::other_node, cluster::ClusterId{*id});
+    if (marked.has_error()) return call->internal_error(marked.error().message);
+    node.log.log(
+        LogLevel::warning, "cluster: another node restores a backup, so this one starts blank");
+    call->done(204);
+    node.options.on_rejoin_requested();
+}
+
+void ask_to_yield(const CallPtr& call, boost::json::object body, Members::Done done) {
+    call->api.members.ask(
+        InquiryKind::http,
+        owner_question(Verb::post, "/api/ctl/cluster/yield", std::move(body)),
+        std::nullopt,
+        std::move(done));
+}
+
+/// Returns why the restore cannot go on with these answers of the other members, or an empty string.
+std::string why_not_all_blank(const CallPtr& call, const std::vector<MemberSaid>& replies) {
+    for (const MemberSaid& reply : replies) {
+        if (!reply.told)
+            return fmt::format(
+                "{} belongs to this node's cluster, and does not answer. Start it, or reset this "
+                "node",
+                reply.node);
+        if (reply.told->code != 204)
+            return fmt::format("{} cannot give up its data: {}", reply.node, reply.told->text);
     }
+    return why_not_blank(call);
+}
+
+/// Makes the next start adopt the staged backup, and the other members wait for that.
+void commit_restore(
+    const CallPtr& call, const std::filesystem::path& backup,
+    const std::vector<MemberSaid>& replies) {
+    const NodeContext& node = node_of(call);
+    // Queues may have been declared while the backup was copied.
+    if (const std::string refusal = why_not_all_blank(call, replies); !refusal.empty()) {
+        discard_staged_backup(node.config.data_dir);
+        return call->unavailable(refusal);
+    }
+    boost::json::object report{{"backup", json_text(backup.string())}};
+    if (storage::OwnedEntries(backup).has(kBackupGapsFile)) report["has_gaps"] = true;
+    if (!replies.empty()) report["old_cluster_id"] = node.cluster_status()->cluster_id;
+    if (is_true_field(call->body, "report_only")) return call->value(std::move(report));
+    const cluster::ClusterId id{call->api.random.next() | 1U};
+    const Result<void> marked =
+        mark_cluster_recovery(node.config.data_dir, RecoverFrom::backup, id);
+    if (marked.has_error()) return call->internal_error(marked.error().message);
     node.log.log(LogLevel::warning, "cluster: recover_cluster restores {}", backup.string());
-    return mark_cluster_recovery(node.config.data_dir, RecoverFrom::backup);
+    // A member may restart before its answer is sent.
+    ask_to_yield(call, {{"cluster", to_text(id)}}, [call, report](const auto& /*replies*/) {
+        call->value(report);
+        node_of(call).options.on_restart_requested();
+    });
 }
 
 void restore_cluster(const CallPtr& call) {
@@ -149,17 +203,16 @@ void restore_cluster(const CallPtr& call) {
             stage_backup({backup, state.node.config.data_dir}, state.is_stopping, state.node.log);
         if (report_only || state.is_stopping) discard_staged_backup(state.node.config.data_dir);
         if (state.is_stopping) return;
-        state.node.thread->loop().post([&state, backup, report_only, call, staged] {
-            state.staging.join();
-            if (staged.has_error())
+        state.node.thread->loop().post([&state, backup, call, staged] {
+            if (staged.has_error()) {
+                state.staging.join();
                 return call->internal_error(
                     fmt::format("cannot restore {}: {}", backup.string(), staged.error().message));
-            const Result<void> marked = report_only ? Result<void>() : commit_restore(call, backup);
-            if (marked.has_error()) return call->internal_error(marked.error().message);
-            boost::json::object report{{"backup", json_text(backup.string())}};
-            if (storage::OwnedEntries(backup).has(kBackupGapsFile)) report["has_gaps"] = true;
-            call->value(std::move(report));
-            if (!report_only) state.node.options.on_restart_requested();
+            }
+            ask_to_yield(call, {}, [&state, backup, call](const std::vector<MemberSaid>& replies) {
+                state.staging.join();
+                commit_restore(call, backup, replies);
+            });
         });
     });
 }
@@ -167,6 +220,7 @@ void restore_cluster(const CallPtr& call) {
 constexpr Endpoint kRecoveryRoutes[] = {
     {Verb::post, "/ctl/cluster/recover", Access::socket, in_own_process<recover_cluster>},
     {Verb::post, "/ctl/cluster/restore", Access::socket, in_own_process<restore_cluster>},
+    {Verb::post, "/ctl/cluster/yield", Access::members, in_own_process<yield_to_restore>},
 };
 
 }  // namespace

@@ -67,7 +67,7 @@ class RestoreFromBackupTest(OperateCase):
         backup = self.directory / "backup"
         self.ctl(old.nodes[1], "backup", str(backup))
         restore = ("recover_cluster", "--from", str(backup))
-        self.assertIn("other nodes", self.ctl(old.nodes[1], *restore, code=69))
+        self.assertIn("has queues", self.ctl(old.nodes[1], *restore, code=69))
         old.kill()
 
         (self.directory / "new").mkdir()
@@ -90,6 +90,33 @@ class RestoreFromBackupTest(OperateCase):
         self.ctl(first, "await_online_quorum_plus_one")
         first.broker.kill()
         self.expect_contents(new.nodes[1].await_ready())
+
+    def test_blank_nodes_that_have_met_become_the_restored_cluster(self):
+        old = self.cluster(replicate="durable")
+        self.fill(old.nodes[0])
+        backup = self.directory / "backup"
+        self.ctl(old.nodes[1], "backup", str(backup))
+        old.kill()
+
+        (self.directory / "new").mkdir()
+        new = Cluster(self.directory / "new", 3, 3, replicate="durable")
+        self.addCleanup(new.close)
+        new.discovery += self.settings
+        new.start()
+        new.await_ready()
+        first, second, third = new.nodes
+        restore = ("recover_cluster", "--from", str(backup))
+        third.stop()
+        self.assertIn("does not answer", self.ctl(second, *restore, code=69))
+        new.start([third])
+        third.await_ready()
+        self.assertIn("would leave", self.ctl(second, *restore, "--report-only"))
+
+        self.ctl(second, *restore)
+        self.ctl(second, "await_online_nodes", "3")
+        self.ctl(second, "await_online_quorum_plus_one")
+        second.broker.kill()
+        self.expect_contents(first.await_ready())
 
     def test_set_aside_data_has_all_that_its_node_confirmed(self):
         old = self.cluster(replicate="durable")
