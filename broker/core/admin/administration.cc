@@ -236,7 +236,7 @@ void Administration::purge(AdminId id, const PurgeQueue& request, Milliseconds d
     // A purge that ran after its operator has given up would take newer messages.
     if (deadline <= core_.now.monotonic)
         return answer(id, {AdminOutcome::invalid, "the queue is still being loaded", 0});
-    if (must_delay_purge(*queue, core_.now.monotonic))
+    if (must_delay_purge(core_, *queue))
         return delayed_.push_back([=, this] { purge(id, request, deadline); });
     const bool persistent = queue->persistent;
     AdminReply reply{AdminOutcome::done, {}, dispatcher_.purge(*queue)};

@@ -151,6 +151,8 @@ struct CoreContext {
     std::map<cluster::NodeId, std::uint64_t> answered_marks;
     /// This has the monotonic time when placement_for() first found each shard without a leader.
     std::map<cluster::NodeId, Milliseconds> leaderless_since;
+    /// This node has begun to lead these shards, and some node has yet to report its consumers.
+    std::set<cluster::NodeId> unreported_shards;
     ShardBalancer balancer;
     /// This counts the core's own work in this turn.
     TurnWork work;

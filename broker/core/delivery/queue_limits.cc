@@ -64,6 +64,12 @@ bool awaits_held(const Queue& queue) {
     return queue.held && queue.held->awaits() && !queue.is_damaged();
 }
 
+/// What can destroy a message waits for every node's claims, however long they take.
+bool may_count_held(const CoreContext& core, const Queue& queue) {
+    return awaits_claims(queue, core.now.monotonic) ||
+           core.unreported_shards.contains(queue.entry.home);
+}
+
 /// Such a message was confirmed as a message of this queue, and has only waited elsewhere.
 bool is_own_delayed_message(const Queue& queue, const Message& message) {
     return message.provenance() == Provenance::delayed &&
@@ -127,8 +133,8 @@ Route likely_targets(MessagePool& pool, const Queue& queue, const Message& messa
 
 }  // namespace
 
-bool must_delay_purge(const Queue& queue, Milliseconds now) {
-    return awaits_claims(queue, now) || awaits_held(queue);
+bool must_delay_purge(const CoreContext& core, const Queue& queue) {
+    return may_count_held(core, queue) || awaits_held(queue);
 }
 
 amqp::AmqpResult<void> check_purgeable(const Queue& queue) {
@@ -321,7 +327,7 @@ bool QueueLimits::end_turn(Queue& queue) {
         return true;
     }
     drop_expired(queue, core_.wall_ms());
-    if (!queue.refuses_when_full && !awaits_held(queue) && over_length(queue)) {
+    if (!queue.refuses_when_full && over_length(queue) && !must_delay_purge(core_, queue)) {
         while (over_length(queue) && !core_.work.is_over() && queue.order.has_first() &&
                !wait_for_journal(queue) && queue.awaiting_disk() == 0) {
             dead_letters_.discard(queue, queue.order.take_next(), DeathReason::maxlen);
@@ -368,7 +374,7 @@ bool QueueLimits::has_room_for(const Queue& queue, const Message& message) const
     if (!over_length(queue, 1, message.body().size())) return true;
     if (queue.refuses_when_full && (awaits_held(queue) || is_own_delayed_message(queue, message)))
         return true;
-    return awaits_claims(queue, core_.now.monotonic) && is_subscriber_queue(queue.entry);
+    return may_count_held(core_, queue) && is_subscriber_queue(queue.entry);
 }
 
 void QueueLimits::arm_ack_timeout(Queue& queue) {

@@ -12,12 +12,12 @@
 
 namespace lvt::broker {
 
-/// Returns whether a new leader still counts messages that clients hold as ready. Until their
-/// claims are in, the queue must not drop, purge or count its messages. `now` is monotonic.
+/// Returns whether a new leader still counts messages that clients hold as ready. The queue
+/// neither delivers nor counts its messages then, but waits only briefly for a slow node. `now` is monotonic.
 bool awaits_claims(const Queue& queue, Milliseconds now);
-/// Returns whether a purge would take messages that only look ready, because the queue awaits
-/// claims or has not read its retries and waiting dead letters since a start.
-bool must_delay_purge(const Queue& queue, Milliseconds now);
+/// Returns whether a purge would take messages that only look ready, because any node has yet
+/// to claim them, or the queue has not read its retries and waiting dead letters since a start.
+bool must_delay_purge(const CoreContext& core, const Queue& queue);
 /// Fails if damage keeps the queue from reading such messages, so that waiting would not help.
 amqp::AmqpResult<void> check_purgeable(const Queue& queue);
 

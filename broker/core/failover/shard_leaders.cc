@@ -24,7 +24,8 @@ using cluster::NodeId;
 
 namespace {
 
-/// Healthy nodes reply within milliseconds.
+/// Healthy nodes reply within milliseconds. A delivery can only repeat a message that a slower
+/// node holds, so it waits no longer than this.
 constexpr Milliseconds kAttachTimeout{200};
 
 }  // namespace
@@ -91,7 +92,9 @@ void ShardLeaders::await_consumers(NodeId shard, cluster::Term term) {
         if (peer->up) attaching.awaited.insert(id);
     const bool waits = !attaching.awaited.empty();
     core_.topology.note_attaching(shard, waits);
-    if (waits) attaching_[shard] = std::move(attaching);
+    if (!waits) return;
+    core_.unreported_shards.insert(shard);
+    attaching_[shard] = std::move(attaching);
 }
 
 void ShardLeaders::handle(const RemoteNode& peer, const PeerAttached& item) {
@@ -102,16 +105,18 @@ void ShardLeaders::handle(const RemoteNode& peer, const PeerAttached& item) {
 }
 
 void ShardLeaders::on_timer() {
-    for (auto at = attaching_.begin(); at != attaching_.end();) {
-        const auto one = at++;
-        if (one->second.until <= core_.now.monotonic) end_attaching(one);
+    for (auto& [shard, attaching] : attaching_) {
+        if (!attaching.until || core_.now.monotonic < *attaching.until) continue;
+        attaching.until.reset();
+        core_.topology.note_attaching(shard, false);
+        resume_queues(shard);
     }
 }
 
 std::optional<Milliseconds> ShardLeaders::next_deadline() const {
     std::optional<Milliseconds> out;
     for (const auto& [shard, attaching] : attaching_)
-        out = std::min(out.value_or(attaching.until), attaching.until);
+        if (attaching.until) out = std::min(out.value_or(*attaching.until), *attaching.until);
     return out;
 }
 
@@ -120,8 +125,9 @@ void ShardLeaders::check_invariants() const {
         // Only the shard's Raft leader runs its queues.
         ASSERT(place.server != core_.node.id || shards_.leading_term(shard));
         const auto found = attaching_.find(shard);
-        ASSERT(place.attaching == (found != attaching_.end()));
-        if (!place.attaching) continue;
+        ASSERT(core_.unreported_shards.contains(shard) == (found != attaching_.end()));
+        ASSERT(place.attaching == (found != attaching_.end() && found->second.until));
+        if (found == attaching_.end()) continue;
         ASSERT(!found->second.awaited.empty() && shards_.leading_term(shard) == found->second.term);
     }
 }
@@ -129,6 +135,7 @@ void ShardLeaders::check_invariants() const {
 void ShardLeaders::end_attaching(std::map<NodeId, Attaching>::iterator which) {
     const NodeId shard = which->first;
     attaching_.erase(which);
+    core_.unreported_shards.erase(shard);
     core_.topology.note_attaching(shard, false);
     resume_queues(shard);
 }
@@ -193,6 +200,7 @@ void ShardLeaders::on_shard_lost(NodeId shard) {
         LogLevel::info, "cluster: this node has stopped leading shard {:016x}", shard.value());
     if (leaders_[shard].node == core_.node.id) leaders_[shard].node = {};
     attaching_.erase(shard);
+    core_.unreported_shards.erase(shard);
     core_.topology.note_attaching(shard, false);
     // Pending deliveries are sent first, while their seqs are still known.
     forwarded_sessions_.send_forwarded_effects();

@@ -92,7 +92,8 @@ private:
         cluster::Term term;
         /// The nodes that have not yet reported all unacknowledged messages of their clients.
         std::set<cluster::NodeId> awaited;
-        Milliseconds until{0};
+        /// Deliveries wait until this monotonic time at most. It is empty once they have resumed.
+        std::optional<Milliseconds> until;
     };
 
     void change_leader(cluster::NodeId shard, cluster::NodeId node);

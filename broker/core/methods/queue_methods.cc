@@ -341,7 +341,7 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueuePurge& method) {
     if (!found->here) return remote_.purge(channel, *found, method.no_wait);
     Queue& queue = *found->here;
     LVT_TRY(check_purgeable(queue));
-    if (must_delay_purge(queue, core_.now.monotonic))
+    if (must_delay_purge(core_, queue))
         return sessions_.wait_for_queue(channel, queue, perform_again(channel, method)), Done();
     const auto count = static_cast<std::uint32_t>(dispatcher_.purge(queue));
     if (queue.persistent) channel.last_ticket = core_.commits.ticket();
