@@ -55,6 +55,10 @@ public:
     /// of all, and is unavailable if one of them was.
     void check(LoginAttempt attempt, LoginDone done);
 
+    /// Returns false while the cluster may have changed its users without this node. The core holds
+    /// its own clients back then, and every other caller of check() must ask this first.
+    std::function<bool()> has_current_users = [] { return true; };
+
 private:
     struct Pending;
 

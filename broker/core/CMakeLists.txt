@@ -102,7 +102,6 @@ leveret_library(leveret_core CORE_HEADERS
         remote/remote_mover.cc
         remote/remote_publishes.cc
         remote/remote_queues.cc
-        remote/silent_nodes.cc
         replication/committed_entries.cc
         replication/shard_leadership.cc
         replication/shard_replica.cc

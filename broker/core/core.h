@@ -139,13 +139,16 @@ public:
     /// The node has the cluster's definitions for the first time, and asks to enter service.
     virtual void on_joined(Time now) = 0;
     /// The node may serve clients until this monotonic time. Before the first call it has no limit.
-    virtual void on_lease(Milliseconds until, Time now) = 0;
+    /// Returns false if the node is expelled and still has its clients, so that it takes no lease.
+    virtual bool on_lease(Milliseconds until, Time now) = 0;
     /// Every node has applied the definitions up to this index, or has no lease.
     virtual void on_settled(std::uint64_t index, Time now) = 0;
     /// Proposes to expel this process and the earlier ones of its node, if they have left anything.
     virtual void expel(ClusterNode lost, Time now) = 0;
     /// Returns true if the definitions list this process as in service, and it has a lease.
     virtual bool is_serving(Time now) const = 0;
+    /// Returns true if a client waits for something that ends with the other node's service.
+    virtual bool awaits(cluster::NodeId peer) const = 0;
 
     /// Of a shard's group at another node.
     virtual void on_group_message(cluster::Message message, Time now) = 0;
@@ -163,6 +166,8 @@ public:
     /// Sends bytes that appear in the other node's TurnOutput::relayed, in order, and not before
     /// that node knows the definitions that this one knows now.
     virtual void relay(cluster::NodeId peer, Bytes bytes) = 0;
+    /// Names the nodes whose reply to relayed bytes a client waits for. See awaits().
+    virtual void await_relayed(std::vector<cluster::NodeId> peers) = 0;
 
     /// When next_deadline() has come; calls that are early do no harm.
     virtual void on_timer(Time now) = 0;

@@ -79,6 +79,7 @@ void CoreState::on_definitions() {
     // No part of a transaction may follow the marker of a closed queue.
     if (!core_.closed_queues.empty()) transactions_.finish_at_once();
     service_.on_definitions();
+    confirms_.on_definitions();
     replication_.on_definitions();
     peers_.resume_held_batches();
 }
@@ -88,10 +89,17 @@ void CoreState::on_left_service() {
     closing_.give_up();
 }
 
+bool CoreState::awaits(cluster::NodeId peer) const {
+    const RemoteNode* const node = peers_.reachable(peer);
+    return std::ranges::contains(awaited_relays_, peer) || confirms_.has_missed(peer) ||
+           (node != nullptr && std::ranges::any_of(node->awaited, &AwaitedPublish::is_transient));
+}
+
 void CoreState::on_peer_up(cluster::NodeId id, ByteView name, Time now) {
     core_.now = now;
     transactions_.finish_at_once();
     RemoteNode& peer = peers_.begin_stream(id, name);
+    confirms_.on_peer_up(id);
     flow_control_.send_alarm(peer);
     client_limits_.on_peer_up();
     mover_.send_moves(peer);
@@ -118,8 +126,6 @@ void CoreState::on_stream_ended(RemoteNode& peer) {
     leaders_.lose(peer);
     forwarded_sessions_.end_guests(peer);
     answers_.lose_stubs(peer);
-    if (auto deletions = silent_nodes_.on_stream_ended(peer); !deletions.empty())
-        (void)changes_.propose(ChangeDefinitions{std::move(deletions), {}}, Proposal::Nothing{});
     confirms_.lose_publishes(peer);
     core_.disk.forget_peer(peer.id);
     flow_control_.refresh();
@@ -204,8 +210,6 @@ void CoreState::on_timer(Time now) {
     revocations_.on_timer();
     if (sampler_.next() && *sampler_.next() <= now.monotonic) take_samples();
     if (!core_.clustered()) return;
-    confirms_.on_timer();
-    if (silent_nodes_.on_timer()) (void)changes_.propose(ChangeDefinitions{}, Proposal::Nothing{});
     replication_.on_timer();
     for (const cluster::NodeId shard : retries_.overdue_shards()) give_up(shard);
     changes_.extend_log(shards_.missing_definitions());
@@ -298,8 +302,6 @@ std::optional<Milliseconds> CoreState::next_deadline() const {
     if (core_.clustered()) {
         consider(service_.next_deadline());
         consider(closing_.next_deadline());
-        consider(confirms_.next_deadline());
-        consider(silent_nodes_.next_deadline());
         consider(replication_.next_deadline());
     }
     return deadline;
@@ -313,11 +315,12 @@ void CoreState::begin_stop(Time now) {
             if (!session || session->closing) continue;
             session->ended_by = EndedBy::broker;
             core_.effects(session->lane)
-                .push_back(SessionFailed{
-                    session->id,
-                    amqp::AmqpError{
-                        amqp::ReplyCode::connection_forced,
-                        "broker forced connection closure with reason 'shutdown'"}});
+                .push_back(
+                    SessionFailed{
+                        session->id,
+                        amqp::AmqpError{
+                            amqp::ReplyCode::connection_forced,
+                            "broker forced connection closure with reason 'shutdown'"}});
         }
     }
     forwarded_sessions_.end_guests();

@@ -47,7 +47,6 @@
 #include "broker/core/remote/remote_mover.h"
 #include "broker/core/remote/remote_publishes.h"
 #include "broker/core/remote/remote_queues.h"
-#include "broker/core/remote/silent_nodes.h"
 #include "broker/core/replication/late_acks.h"
 #include "broker/core/stream/streams.h"
 
@@ -188,9 +187,9 @@ public:
         service_.on_joined();
         shards_.on_joined();
     }
-    void on_lease(Milliseconds until, Time now) override {
+    bool on_lease(Milliseconds until, Time now) override {
         core_.now = now;
-        service_.on_lease(until);
+        return service_.on_lease(until);
     }
     void on_settled(std::uint64_t index, Time now) override {
         core_.now = now;
@@ -203,6 +202,7 @@ public:
     bool is_serving(Time now) const override {
         return service_.is_listed() && now.monotonic < core_.serves_until;
     }
+    bool awaits(cluster::NodeId peer) const override;
     void on_peer_up(cluster::NodeId id, ByteView name, Time now) override;
     void on_peer_down(cluster::NodeId id, bool gone, Time now) override;
     Result<void> on_peer_batch(cluster::NodeId id, ByteView bytes, Time now) override {
@@ -212,6 +212,9 @@ public:
     }
     void name_peer(cluster::NodeId id, ByteView name) override { peers_.of(id).name = name; }
     void relay(cluster::NodeId id, Bytes bytes) override { peers_.relay(id, std::move(bytes)); }
+    void await_relayed(std::vector<cluster::NodeId> peers) override {
+        awaited_relays_ = std::move(peers);
+    }
     bool set_tracing(ByteView vhost, bool on) override { return tracer_.set(vhost, on); }
     BrokerReading stats() const override;
     ObjectTotals object_totals() const override;
@@ -334,17 +337,9 @@ private:
     RemoteMover mover_{core_, peers_, dead_letters_, forwarded_publishes_};
     PublishConfirms confirms_{core_, sessions_, flow_control_, mover_, *this};
     PublishRetries retries_{core_, sessions_, peers_, shards_, forwarded_publishes_, confirms_};
-    SilentNodes silent_nodes_{core_, confirms_};
+    std::vector<cluster::NodeId> awaited_relays_;
     RemotePublishes remote_publishes_{
-        core_,
-        sessions_,
-        peers_,
-        flow_control_,
-        enqueuer_,
-        dead_letters_,
-        retries_,
-        confirms_,
-        silent_nodes_};
+        core_, sessions_, peers_, flow_control_, enqueuer_, dead_letters_, retries_, confirms_};
     LeaderWait leader_wait_{core_, sessions_, peers_, flow_control_, forwarded_sessions_, retries_};
     DetachedDeliveries detached_{
         core_, paging_, queue_limits_, settlement_, sessions_, peers_, late_acks_};

@@ -11,7 +11,6 @@ leveret_library(leveret_member COLD CORE_HEADERS
         cluster_server.cc
         cluster_streams.cc
         discovery_thread.cc
-        failure_response.cc
         lease_renewal.cc
         member_replacement.cc
         peer_facts.cc

@@ -3,6 +3,8 @@
 
 #include "broker/member/cluster_node.h"
 
+#include <algorithm>
+
 namespace lvt::broker {
 namespace {
 
@@ -91,13 +93,15 @@ void ClusterServer::Node::report_lost_members() {
     const cluster::Leases* const granted = membership_->leads_all_members() ? leases() : nullptr;
     std::vector<cluster::NodeId> lost;
     for (const cluster::NodeId id : membership_->members()) {
-        if (granted != nullptr && id != formation_->self().id &&
-            granted->is_lost(now, id, formation_->peers().has_ended(id)))
+        if (granted != nullptr && granted->is_lost(now, id, formation_->peers().has_ended(id)))
             lost.push_back(id);
     }
     if (lost == reported_lost_ && now < next_lost_report_ms_) return;
     reported_lost_ = std::move(lost);
     next_lost_report_ms_ = now + kLostReportIntervalMs;
+    // A node without a lease cannot propose anything, so another leader must expel it.
+    if (std::ranges::contains(reported_lost_, formation_->self().id))
+        return loop_.post([this] { resign(); });
     std::vector<ClusterNode> processes;
     for (const cluster::NodeId id : reported_lost_)
         if (const auto peer = formation_->peers().peer(id)) processes.push_back({id, peer->starts});

@@ -102,6 +102,9 @@ Result<void> ClusterMember::recover() {
     core_.hold_message_clock();
     core_.hold_shards();
     lease_ = std::make_unique<LeaseRenewal>(core_, thread_, *server_, node_.clock);
+    thread_.authenticator().has_current_users = [&core = core_, &clock = node_.clock] {
+        return core.is_serving(clock.now());
+    };
     storage::StoreEvents events = thread_.store_events();
     events.on_fatal = [this](Error error) {
         if (error.kind == ErrorKind::corrupt && can_set_aside(node_.config.data_dir))
@@ -111,7 +114,6 @@ Result<void> ClusterMember::recover() {
     LVT_TRY(node_.store->start(std::move(events)));
     replacement_ = std::make_unique<MemberReplacement>(
         node_.config.data_dir, core_, thread_, *server_, node_.log);
-    failures_ = std::make_unique<FailureResponse>(core_, thread_, *server_, node_.clock, node_.log);
     skew_ = std::make_unique<SkewWatch>(
         thread_.loop(), node_.message_clock, node_.log, [this] { return peer_clocks(); });
     thread_.set_cluster(
@@ -154,7 +156,6 @@ void ClusterMember::on_tick() {
     // A new cluster founds its shards when all members have sent their facts.
     broadcast_facts(!node_.has_opened);
     founding_.look();
-    failures_->check_links();
     hooks_.on_tick();
     check_repair();
     hooks_.on_progress();
@@ -261,10 +262,7 @@ void ClusterMember::forget_removed_nodes(const std::vector<cluster::NodeId>& mem
             !std::ranges::binary_search(members, queue.home))
             gone.insert(queue.home);
     });
-    std::set<cluster::NodeId> listed;
-    listed.insert_range(nodes_in_service(core_.topology()) | std::views::keys);
-    listed.insert_range(process_tokens(core_.topology()) | std::views::keys);
-    for (const cluster::NodeId node : listed) {
+    for (const cluster::NodeId node : nodes_in_service(core_.topology()) | std::views::keys) {
         if (!std::ranges::binary_search(members, node))
             core_.expel({node, std::numeric_limits<std::uint64_t>::max()}, node_.clock.now());
     }
@@ -524,7 +522,6 @@ SkewWatch::Readings ClusterMember::peer_clocks() const {
 void ClusterMember::broadcast_facts(bool at_once) {
     ToldFacts facts = hooks_.facts();
     const ClusterStatus status = server_->status();
-    for (const cluster::NodeId id : status.links) facts.links.push_back(id.value());
     const std::uint64_t stored = node_.store->health().durable.value();
     guard_->report(facts, node_.has_opened ? std::optional(stored) : std::nullopt);
     if (has_joined_)

@@ -6,7 +6,6 @@
 #include "broker/management/views/members.h"
 #include "broker/member/cluster_clock.h"
 #include "broker/member/cluster_server.h"
-#include "broker/member/failure_response.h"
 #include "broker/member/lease_renewal.h"
 #include "broker/member/member_replacement.h"
 #include "broker/member/replica_guard.h"
@@ -129,7 +128,6 @@ private:
     /// recover() creates these five.
     std::unique_ptr<LeaseRenewal> lease_;
     std::unique_ptr<ReplicaGuard> guard_;
-    std::unique_ptr<FailureResponse> failures_;
     std::unique_ptr<MemberReplacement> replacement_;
     std::unique_ptr<SkewWatch> skew_;
     /// Maps each peer to the stream that the core knows.

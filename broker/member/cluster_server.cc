@@ -34,10 +34,14 @@ void ClusterServer::propose(std::vector<ProposalRequest> proposals) {
     node_->propose(std::move(proposals));
 }
 void ClusterServer::ask_for_lease(cluster::LeaseRequest request) {
-    node_->post([this, request] { node_->ask_for_lease(request); });
+    node_->post([this, request = std::move(request)] { node_->ask_for_lease(request); });
 }
 void ClusterServer::set_echo(cluster::LeaderTime echo) {
     node_->post([this, echo] { node_->set_echo(echo); });
+}
+void ClusterServer::set_stream_lease(Milliseconds until) { node_->streams().set_lease(until); }
+std::vector<cluster::NodeId> ClusterServer::unreached_for(std::uint64_t ms) {
+    return node_->streams().unreached_for(ms);
 }
 void ClusterServer::send(std::vector<StreamBatch> batches) { node_->send(std::move(batches)); }
 void ClusterServer::send_to_groups(std::vector<GroupMessage> messages) {

@@ -177,7 +177,10 @@ public:
     void provide_state(std::uint64_t index, Bytes state);
     /// The core's thread, in order.
     void send(std::vector<StreamBatch> batches);
-    /// The same, to shards' groups at other nodes. They may get lost.
+    /// Only the core's thread may call these two. See PeerStreams.
+    void set_stream_lease(Milliseconds until);
+    std::vector<cluster::NodeId> unreached_for(std::uint64_t ms);
+    /// The core's thread: to shards' groups at other nodes. They may get lost.
     void send_to_groups(std::vector<GroupMessage> messages);
     using Answers = std::function<void(std::vector<MemberAnswer>)>;
     /// Any thread: asks all other members, or `only` that one. `done` is called once, on the cluster's thread, when all have answered or

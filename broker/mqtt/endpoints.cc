@@ -98,7 +98,7 @@ void delete_retained(const CallPtr& call) {
 
 /// What the session table has of one client. A read may repeat entries.
 struct ClientEntries {
-    std::map<Bytes, std::pair<Bytes, Bytes>> session;
+    std::map<Bytes, Bytes> session;
     std::optional<StoredWill> will;
 };
 
@@ -150,7 +150,7 @@ void answer_client(Call& call, const ClientEntries& entries, const MqttConfig& c
     if (!vhost) return call.not_found();
     const Bytes& id = call.names[1];
     StoredSession stored;
-    for (const auto& [key, entry] : entries.session) stored.add(key, entry.first, entry.second);
+    for (const auto& [key, value] : entries.session) stored.add(key, value);
     boost::json::array subscriptions = stored_subscriptions(stored);
     boost::json::array queues;
     boost::json::value session;
@@ -181,8 +181,7 @@ void get_client(const CallPtr& call) {
     with_tables(call, [call](ServiceParts& parts) {
         const auto entries = std::make_shared<ClientEntries>();
         const auto add_entry = [entries](const Message& entry) {
-            entries->session[Bytes(entry.routing_key())] = {
-                Bytes(entry.properties()), Bytes(entry.body())};
+            entries->session[Bytes(entry.routing_key())] = entry.body();
             return true;
         };
         const auto add_will = [entries](const Message& entry) {

@@ -38,14 +38,6 @@ public:
         };
         hooks.submit = std::bind_front(&CoreThread::submit_inner, &thread, lane);
         hooks.administer = std::bind_front(&CoreThread::administer, &thread);
-        hooks.peers = [this] { return node_.cluster_status()->others; };
-        hooks.reaches_majority = [this] {
-            const auto status = node_.cluster_status();
-            const auto reached = std::ranges::count_if(status->voters, [&](cluster::NodeId id) {
-                return std::ranges::count(status->links, id) > 0;
-            });
-            return 2 * reached > std::ssize(status->voters);
-        };
         hooks.arm = [this](Milliseconds time) {
             timer_.arm_at_latest(time, node_.clock.now().monotonic);
         };

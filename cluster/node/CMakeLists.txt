@@ -8,7 +8,6 @@ leveret_library(leveret_cluster_node COLD
         formation_message.cc
         founding.cc
         leases.cc
-        link_comparison.cc
         listing_schedule.cc
         membership.cc
         node_state.cc

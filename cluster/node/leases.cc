@@ -4,12 +4,17 @@
 #include "protocol/base/byte_writer.h"
 
 #include <algorithm>
+#include <ranges>
+#include <tuple>
+#include <utility>
 
 namespace lvt::cluster {
 namespace {
 
 /// A lease lasts this long on the leader's clock if that of its holder is slower by a tenth.
 constexpr std::uint64_t kLongestLeaseMs = kLeaseMs + kLeaseMs / 9;
+/// A node that has sent no request for this long hangs, and its last one tells nothing any more.
+constexpr std::uint64_t kRequestMs = 4 * kRenewalMs;
 /// A node that lags further forgets its oldest grants, whose leases have mostly ended.
 constexpr std::size_t kPendingGrantsMax = 64;
 
@@ -19,6 +24,17 @@ void write_time(ByteWriter& out, LeaderTime time) {
 }
 
 LeaderTime read_time(ByteReader& in) { return {Term{in.u64()}, in.u64()}; }
+
+void write_nodes(ByteWriter& out, const std::vector<NodeId>& nodes) {
+    out.u16(static_cast<std::uint16_t>(nodes.size()));
+    for (const NodeId node : nodes) out.u64(node.value());
+}
+
+std::vector<NodeId> read_nodes(ByteReader& in) {
+    std::vector<NodeId> nodes;
+    for (std::size_t left = in.u16(); left > 0 && in.ok(); --left) nodes.emplace_back(in.u64());
+    return nodes;
+}
 
 }  // namespace
 
@@ -32,6 +48,8 @@ Bytes encode_lease_message(const LeaseMessage& message) {
         out.u64(request->asked_ms);
         out.u64(request->applied);
         out.u8(request->renews ? 1 : 0);
+        write_nodes(out, request->unreached);
+        write_nodes(out, request->awaited);
     } else if (const auto* const grant = std::get_if<LeaseGrant>(&message)) {
         out.u64(grant->starts);
         out.u64(grant->until_ms);
@@ -52,7 +70,14 @@ Result<LeaseMessage> decode_lease_message(ByteView bytes) {
     std::optional<LeaseMessage> message;
     switch (in.u8()) {
         case 1:
-            message = LeaseRequest{NodeId{in.u64()}, in.u64(), in.u64(), in.u64(), in.u8() != 0};
+            message = LeaseRequest{
+                NodeId{in.u64()},
+                in.u64(),
+                in.u64(),
+                in.u64(),
+                in.u8() != 0,
+                read_nodes(in),
+                read_nodes(in)};
             break;
         case 2:
             message = LeaseGrant{in.u64(), in.u64(), in.u64(), read_time(in)};
@@ -80,6 +105,27 @@ Leases::Holder Leases::new_holder(std::uint64_t starts, std::uint64_t now_ms) co
     return {.starts = starts, .renewed_ms = now_ms, .leases = {{0, elected_ms_ + kLongestLeaseMs}}};
 }
 
+std::vector<const LeaseRequest*> Leases::rivals_of(
+    std::uint64_t now_ms, const LeaseRequest& request) const {
+    std::vector<const LeaseRequest*> rivals;
+    for (const auto& [node, other] : holders_) {
+        if (now_ms < other.request_ends_ms &&
+            (std::ranges::contains(request.unreached, node) ||
+             std::ranges::contains(other.request.unreached, request.node)))
+            rivals.push_back(&other.request);
+    }
+    return rivals;
+}
+
+bool Leases::gives_way(std::uint64_t now_ms, const LeaseRequest& request) const {
+    const auto rank = [&](const LeaseRequest& one) {
+        return std::tuple(!one.renews, rivals_of(now_ms, one).size(), one.node);
+    };
+    return std::ranges::any_of(rivals_of(now_ms, request), [&](const LeaseRequest* rival) {
+        return rank(*rival) < rank(request);
+    });
+}
+
 std::optional<LeaseGrant> Leases::grant(
     std::uint64_t now_ms, const LeaseRequest& request, const Log& log) {
     if (!std::ranges::contains(log.members, request.node)) return std::nullopt;
@@ -89,6 +135,10 @@ std::optional<LeaseGrant> Leases::grant(
     if (request.starts > holder.starts) holder = new_holder(request.starts, now_ms);
     holder.has_stopped = false;
     holder.applied = std::max(holder.applied, request.applied);
+    // A request that has got no lease is tried again, which does not show that its node still runs.
+    if (std::exchange(holder.request, request) != request)
+        holder.request_ends_ms = now_ms + kRequestMs;
+    if (now_ms >= holder.request_ends_ms || gives_way(now_ms, request)) return std::nullopt;
     if (request.renews) holder.renewed_ms = now_ms;
     // Another leader may have been elected at any time after the confirmation.
     const std::uint64_t age_ms = now_ms - std::min(now_ms, log.confirmed_ms);
@@ -127,7 +177,13 @@ bool Leases::is_lost(std::uint64_t now_ms, NodeId member, bool is_refusing) cons
     const auto found = holders_.find(member);
     if (found == holders_.end()) return false;
     const Holder& holder = found->second;
+    const auto awaits_it = [&](const Holder& other) {
+        return now_ms < other.request_ends_ms && other.request.renews &&
+               std::ranges::contains(other.request.awaited, member);
+    };
+    const bool has_lease = !holder.leases.empty() && now_ms < holder.leases.back().ends_ms;
     return holder.has_stopped ||
+           (!has_lease && std::ranges::any_of(holders_ | std::views::values, awaits_it)) ||
            now_ms >= holder.renewed_ms + (is_refusing ? 2 * kRenewalMs : kServiceMs);
 }
 

@@ -4,6 +4,7 @@
 //
 // A node asks for a lease several times per second. The reply names the end of the leader's log.
 // Once the node has applied that much, its lease counts from its question, so no delay prolongs it.
+// Of two nodes that do not reach each other, only one gets a lease.
 #pragma once
 
 #include "cluster/raft/types.h"
@@ -24,6 +25,10 @@ inline constexpr std::uint64_t kLeaseMs = 3000;
 inline constexpr std::uint64_t kRenewalMs = 250;
 /// A node leaves service, and is expelled, this long after its last renewal.
 inline constexpr std::uint64_t kServiceMs = 10'000;
+/// A node reports a peer as unreached after this time.
+inline constexpr std::uint64_t kUnreachedMs = 2000;
+/// A node's clients wait this long for an unreached peer before the node asks for its expulsion.
+inline constexpr std::uint64_t kAwaitedMs = 5500;
 /// The only member of a cluster gets this lease, because no other node can change anything.
 inline constexpr std::uint64_t kEndlessLease = std::numeric_limits<std::uint64_t>::max();
 
@@ -44,6 +49,9 @@ struct LeaseRequest {
     std::uint64_t applied = 0;
     /// The node has a lease, so it is not merely asking while it falls behind.
     bool renews = false;
+    /// See kUnreachedMs and kAwaitedMs.
+    std::vector<NodeId> unreached = {};
+    std::vector<NodeId> awaited = {};
 
     bool operator==(const LeaseRequest&) const = default;
 };
@@ -97,7 +105,8 @@ public:
     Leases(Term term, std::uint64_t now_ms, const std::vector<NodeId>& members);
 
     Term term() const { return term_; }
-    /// Returns nothing if the leader cannot vouch for its log, or the node is no member.
+    /// Returns nothing if the leader cannot vouch for its log, if the node is no member, or if it
+    /// must give way to a node that it does not reach.
     std::optional<LeaseGrant> grant(
         std::uint64_t now_ms, const LeaseRequest& request, const Log& log);
     /// The process has announced that it has stopped, so its leases end.
@@ -123,10 +132,17 @@ private:
         bool has_stopped = false;
         /// Their indexes ascend.
         std::deque<Lease> leases;
+        /// The latest request counts until the leader's clock reaches `request_ends_ms`.
+        LeaseRequest request = {};
+        std::uint64_t request_ends_ms = 0;
     };
 
     /// The process may have a lease from an earlier leader.
     Holder new_holder(std::uint64_t starts, std::uint64_t now_ms) const;
+    /// Returns the requests of the asking nodes that this one does not reach, or that do not reach it.
+    std::vector<const LeaseRequest*> rivals_of(
+        std::uint64_t now_ms, const LeaseRequest& request) const;
+    bool gives_way(std::uint64_t now_ms, const LeaseRequest& request) const;
 
     Term term_;
     std::uint64_t elected_ms_ = 0;

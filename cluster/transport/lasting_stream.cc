@@ -25,8 +25,6 @@ Result<void> LastingStream::resume(std::uint64_t received_there) {
     interrupt();
     LVT_TRY(forget(received_there));
     linked_ = true;
-    // This side's own greeting has told it.
-    acknowledged_ = received_;
     return {};
 }
 
@@ -59,16 +57,16 @@ void LastingStream::push(Bytes batch) {
     kept_.push_back(std::move(batch));
 }
 
-std::optional<LastingStream::Frame> LastingStream::next_frame() {
+std::optional<LastingStream::Frame> LastingStream::next_frame(bool may_send_batches) {
     if (!linked_) return std::nullopt;
     if (std::exchange(acknowledge_, false)) {
         Frame frame{head_of(Kind::received_so_far), {}};
-        ByteWriter(frame.head).u64(received_);
-        acknowledged_ = received_;
+        for (const std::uint64_t field : {received_, own_clock_ms_, other_clock_ms_})
+            ByteWriter(frame.head).u64(field);
         unacknowledged_bytes_ = 0;
         return frame;
     }
-    if (given_ == kept_.size()) return std::nullopt;
+    if (given_ == kept_.size() || !may_send_batches) return std::nullopt;
     if (offset_ == 0 && in_flight_bytes_ > options_.in_flight_bytes_max) return std::nullopt;
     const Bytes& batch = kept_[given_];
     const ByteView chunk = ByteView(batch).substr(offset_, options_.chunk_bytes);
@@ -92,6 +90,8 @@ Result<LastingStream::Arrival> LastingStream::take(Bytes frame) {
         out.over = true;
     } else if (kind == Kind::received_so_far) {
         const std::uint64_t number = in.u64();
+        other_clock_ms_ = in.u64();
+        out.echo_ms = in.u64();
         if (!in.ok() || number > forgotten_ + given_)
             return Error{ErrorKind::corrupt, "it acknowledges what it was not sent"};
         LVT_TRY(forget(number));

@@ -31,6 +31,8 @@ public:
         std::optional<SharedBytes> batch;
         /// The other side says that the stream is over.
         bool over = false;
+        /// An acknowledgement has the latest reading of this side's clock that the other side has got.
+        std::optional<std::uint64_t> echo_ms;
     };
 
     /// `name`: what both sides call it. It has no link yet.
@@ -51,10 +53,11 @@ public:
 
     /// To be sent, once there is a link and it is its turn.
     void push(Bytes batch);
-    /// The other side shall be told now what has come; also a sign of life.
-    void acknowledge() { acknowledge_ = true; }
-    /// All that has come is acknowledged, or about to be.
-    bool acknowledged() const { return acknowledge_ || acknowledged_ == received_; }
+    /// Has the other side told what has arrived, and a reading of this side's clock.
+    void acknowledge(std::uint64_t now_ms) {
+        acknowledge_ = true;
+        own_clock_ms_ = now_ms;
+    }
     /// In two parts, so that a batch is not copied for its sake.
     struct Frame {
         Bytes head;
@@ -62,7 +65,7 @@ public:
         ByteView rest;
     };
     /// For the link, in order; nothing where there is none, or nothing to say. The caller writes it, or calls interrupt().
-    std::optional<Frame> next_frame();
+    std::optional<Frame> next_frame(bool may_send_batches = true);
     /// The last frame of a side that ends the stream.
     static Bytes farewell();
 
@@ -87,9 +90,10 @@ private:
 
     Bytes incoming_;
     std::uint64_t received_ = 0;
-    std::uint64_t acknowledged_ = 0;
     std::uint64_t unacknowledged_bytes_ = 0;
     bool acknowledge_ = false;
+    std::uint64_t own_clock_ms_ = 0;
+    std::uint64_t other_clock_ms_ = 0;
 };
 
 }  // namespace lvt::cluster

@@ -55,10 +55,7 @@ private:
         ASSERT(StoredWill::decode(value)->encode() == value);
         notify(Notice::will_stored);
     }
-    void stop_waiting(Bytes /*key*/, ClientAddress /*client*/) override {}
-    void withdraw(Bytes /*key*/, ClientAddress /*client*/) override {}
-    void cancel_will(Bytes /*key*/) override {}
-    void check_will(ClientAddress /*client*/) override { notify(Notice::will_confirmed); }
+    void cancel_will(Bytes /*key*/, ClientAddress /*client*/) override {}
     void check_group(Bytes /*key*/, ClientAddress /*client*/, Bytes /*filter*/) override {
         notify(Notice::group_is_abandoned);
     }

@@ -111,7 +111,7 @@ struct ChannelClosed {
 };
 
 struct SessionClosed {
-    /// This denial says that a permitted will was dropped before it could be routed.
+    /// This denial says that a permitted will may not have reached its queues.
     static constexpr const char* kWillDropped = "the will was not published";
 
     SessionId session;

@@ -23,8 +23,7 @@ inline constexpr ShortView kRetainedTable = "amq.mqtt.retained";
 /// and is confirmed without effect if there is none. Keys have at most kSessionKeyMax bytes.
 inline constexpr ShortView kSessionTable = "amq.mqtt.sessions";
 inline constexpr std::size_t kSessionKeyMax = 230;
-/// The `timestamp` of a write is the epoch of its connection. A write is nacked if the owner's entry
-/// with this key has a later epoch.
+/// A session exists if its owner has an entry with this key.
 inline constexpr ByteView kSessionRecordKey = "session";
 /// A client cannot finish a publish of QoS 2 without this entry, so a short one always fits.
 inline constexpr ByteView kIdentitiesKey = "identities";
@@ -34,18 +33,13 @@ inline constexpr ByteView kIncomingKeyPrefix = "in.";
 inline constexpr ByteView kOutgoingKeyPrefix = "out.";
 /// The entries with this prefix are the subscriptions of their owner.
 inline constexpr ByteView kSubscriptionKeyPrefix = "sub.";
-/// The entries with this prefix have no owner, and a purge leaves them. A write is nacked if the
-/// entry has a later epoch, and an erasure also if there is none.
+/// The entries with this prefix have no owner, and a purge leaves them. The erasure of one that
+/// does not exist is nacked, which needs no commit.
 inline constexpr ByteView kWillKeyPrefix = "will.";
-/// The epoch of a will is the message clock in milliseconds, followed by this many random bits.
-inline constexpr int kWillEpochRandomBits = 20;
-/// The clocks of two nodes differ a little, so an epoch counts as later only beyond this margin.
-inline constexpr std::uint64_t kWillEpochMargin = std::uint64_t{2000} << kWillEpochRandomBits;
-/// A write of a will with this `type` is nacked unless the entry exists with the same epoch.
+/// A write of a will with this `type` is nacked unless the entry exists with the same `timestamp`.
 inline constexpr ShortView kWillUpdateType = "update";
-/// A nearly full volume takes a new will only with this `type`. Its connection has ended, so nothing
-/// but the entry can still publish it. Such a write always fits into memory, and so does a retained
-/// will with this `type`, which takes the place of its entry.
+/// A write with this `type` always fits. A retained will has it, because it takes the place of the
+/// will's entry.
 inline constexpr ShortView kEndedWillType = "ended";
 /// The queues of stored sessions have this prefix.
 inline constexpr ByteView kSessionQueuePrefix = "mqtt-subscription-";

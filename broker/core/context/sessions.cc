@@ -256,11 +256,9 @@ void Sessions::force_close(SessionState& session, Bytes reason) {
 }
 
 void Sessions::cut_off(SessionState& session, const char* reason) {
+    if (session.traits.has_will) session.close_denial = SessionClosed::kWillDropped;
     if (session.closing) return;
-    if (session.traits.has_will)
-        session.close_denial = SessionClosed::kWillDropped;
-    else if (!session.internal)
-        session.close_denial = reason;
+    if (!session.traits.has_will && !session.internal) session.close_denial = reason;
     force_close(session, reason);
     session.closing = true;
 }
@@ -277,6 +275,8 @@ void Sessions::fail_unconfirmed(const ChannelKey& key) {
     deny_close(key, kPublishesInDoubt);
     SessionState* const session = find(key.lane, key.session);
     if (!session || session->internal) return;
+    // The publish may be the will.
+    if (session->traits.has_will) session->close_denial = SessionClosed::kWillDropped;
     // A session with a will still runs commands.
     order_.begin_loss(sender_of(*session, key.channel));
     force_close(*session, kPublishesInDoubt);

@@ -57,12 +57,17 @@ void Service::on_joined() {
     enter();
 }
 
-void Service::on_lease(Milliseconds until) {
+bool Service::on_lease(Milliseconds until) {
     check();
+    if (is_expelled_) {
+        lease_until_ = std::min(lease_until_, until);
+        return false;
+    }
     lease_until_ = until;
     if (!core_.is_out_of_service) serve_until(core_, until);
     enter();
     if (core_.serves()) run_held_commands();
+    return true;
 }
 
 void Service::enter() {
@@ -80,7 +85,7 @@ void Service::leave() {
     core_.is_out_of_service = true;
     core_.serves_until = {};
     token_ = 0;
-    is_listed_ = false;
+    is_listed_ = is_expelled_ = false;
     for (const auto& lane : sessions_.all()) {
         for (const auto& session : lane)
             if (session) sessions_.cut_off(*session, kOutOfService);
@@ -102,6 +107,9 @@ void Service::on_definitions() {
     if (token_ == 0 || !changes_.is_applied(entry_proposal_)) return;
     const auto own = list_.find(core_.node.id);
     if (own == list_.end() || own->second.token != token_) {
+        core_.serves_until = {};
+        is_expelled_ = is_listed_;
+        if (is_expelled_) return;
         leave();
         return enter();
     }

@@ -1,10 +1,11 @@
 // Service: a node of a cluster handles its clients' input and runs its queues only while it has a
 // lease from the leader of the definitions (cluster/node/leases.h).
 //
-// Without a lease the node pauses: it keeps the input that it has read, and reads no more. It
-// leaves service if the pause lasts, or if the cluster has expelled it. It then closes all its
-// connections and drops their commands, so that none takes effect after its client has learned of
-// the failure. With its next lease, it enters service again.
+// Without a lease the node pauses: it keeps the input that it has read, and reads no more. If the
+// pause lasts, it leaves service: it closes all its connections and drops their commands. By then
+// no other node accepts what it has sent, so no command takes effect after its client has learned
+// of the failure. With its next lease, it enters service again. An expelled node takes no lease
+// until it has left service.
 #pragma once
 
 #include "broker/core/context/core_context.h"
@@ -51,7 +52,8 @@ public:
     /// Returns true, and takes the commands, if the node pauses.
     bool hold(LaneIndex lane, CommandBatch& batch);
     void on_joined();
-    void on_lease(Milliseconds until);
+    /// See Core::on_lease().
+    bool on_lease(Milliseconds until);
     /// Acts on the expulsions and entries that the definitions have got.
     void on_definitions();
     void expel(ClusterNode lost);
@@ -76,6 +78,8 @@ private:
     std::uint64_t token_ = 0;
     /// The entry with that token has been applied.
     bool is_listed_ = false;
+    /// That entry has been removed again.
+    bool is_expelled_ = false;
     /// This is the number of its proposal.
     std::uint64_t entry_proposal_ = 0;
     ServiceList list_;

@@ -6,7 +6,6 @@
 namespace lvt::broker {
 namespace {
 
-constexpr ByteView kProcessTokenPrefix("\0process\0", 9);
 /// The value has the start number and the token, with a space between them.
 constexpr ByteView kServicePrefix("\0service\0", 9);
 
@@ -14,8 +13,9 @@ Bytes service_name(cluster::NodeId node) {
     return Bytes(kServicePrefix) + std::to_string(node.value());
 }
 
-cluster::NodeId node_after(ByteView prefix, ByteView name) {
-    return cluster::NodeId(parse_number<std::uint64_t>(name.substr(prefix.size())).value_or(0));
+cluster::NodeId node_of_service(ByteView name) {
+    return cluster::NodeId(
+        parse_number<std::uint64_t>(name.substr(kServicePrefix.size())).value_or(0));
 }
 
 ServiceEntry read_service_entry(ByteView value) {
@@ -23,14 +23,6 @@ ServiceEntry read_service_entry(ByteView value) {
     return {
         parse_number<std::uint64_t>(value.substr(0, space)).value_or(0),
         parse_number<std::uint64_t>(value.substr(space + 1)).value_or(0)};
-}
-
-std::map<cluster::NodeId, Bytes> parameters_of_nodes(const Topology& topology, ByteView prefix) {
-    std::map<cluster::NodeId, Bytes> out;
-    const auto& all = topology.global_parameters();
-    for (auto at = all.lower_bound(prefix); at != all.end() && at->first.starts_with(prefix); ++at)
-        out.emplace(node_after(prefix, at->first), at->second);
-    return out;
 }
 
 std::vector<MetadataCommand> what_ends_with(const Topology& topology, cluster::NodeId node) {
@@ -41,8 +33,6 @@ std::vector<MetadataCommand> what_ends_with(const Topology& topology, cluster::N
                 commands.emplace_back(DeleteQueue{vhost_name, name, queue->uid});
         }
     }
-    if (Bytes token = process_token_name(node); topology.global_parameters().contains(token))
-        commands.emplace_back(DeleteGlobalParameter{std::move(token)});
     return commands;
 }
 
@@ -52,8 +42,11 @@ bool is_service_parameter(ByteView name) { return name.starts_with(kServicePrefi
 
 ServiceList nodes_in_service(const Topology& topology) {
     ServiceList list;
-    for (const auto& [node, value] : parameters_of_nodes(topology, kServicePrefix))
-        list.emplace(node, read_service_entry(value));
+    const auto& all = topology.global_parameters();
+    for (auto at = all.lower_bound(kServicePrefix);
+         at != all.end() && is_service_parameter(at->first);
+         ++at)
+        list.emplace(node_of_service(at->first), read_service_entry(at->second));
     return list;
 }
 
@@ -82,15 +75,7 @@ void add_ended_queues(const Topology& topology, ChangeDefinitions& request) {
     if (put != nullptr &&
         read_service_entry(put->value).starts == read_service_entry(listed).starts)
         return;
-    request.commands.append_range(what_ends_with(topology, node_after(kServicePrefix, name)));
-}
-
-Bytes process_token_name(cluster::NodeId node) {
-    return Bytes(kProcessTokenPrefix) + std::to_string(node.value());
-}
-
-std::map<cluster::NodeId, Bytes> process_tokens(const Topology& topology) {
-    return parameters_of_nodes(topology, kProcessTokenPrefix);
+    request.commands.append_range(what_ends_with(topology, node_of_service(name)));
 }
 
 }  // namespace lvt::broker

@@ -27,13 +27,7 @@ ChangeDefinitions entering(cluster::NodeId node, ServiceEntry entry);
 /// Returns nothing if the node has a later process than `lost`, or has left nothing behind.
 std::optional<ChangeDefinitions> expulsion(const Topology& topology, ClusterNode lost);
 /// If the request ends the service of a process, this adds the deletion of its exclusive and
-/// non-durable queues, and of its process token.
+/// non-durable queues.
 void add_ended_queues(const Topology& topology, ChangeDefinitions& request);
-
-/// A node sets this hidden global parameter to a token while state elsewhere depends on its
-/// process.
-Bytes process_token_name(cluster::NodeId node);
-/// Returns the nodes that have such a parameter, with its value.
-std::map<cluster::NodeId, Bytes> process_tokens(const Topology& topology);
 
 }  // namespace lvt::broker

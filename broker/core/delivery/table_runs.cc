@@ -92,24 +92,16 @@ bool is_will(const Queue& queue, ByteView key) {
     return is_session_table(queue) && key.starts_with(kWillKeyPrefix);
 }
 
-/// Applies the rules for epochs in api/tables.h.
-bool is_overtaken(const Queue& queue, const Message& message) {
-    const amqp::Properties properties(message.properties());
-    const std::optional<std::uint64_t> epoch = properties.timestamp();
-    if (!epoch || !is_session_table(queue)) return false;
-    const ByteView key = message.routing_key();
-    if (!is_will(queue, key)) {
-        const Bytes record = Bytes(key.substr(0, key.find('.') + 1)).append(kSessionRecordKey);
-        const TableEntry* const entry = queue.table->find(record);
-        return entry && entry->epoch() > *epoch;
-    }
-    const TableEntry* const entry = queue.table->find(key);
+/// Applies the rules for wills in api/tables.h.
+bool misses_its_will(const Queue& queue, const Message& message) {
+    if (!is_will(queue, message.routing_key())) return false;
+    const TableEntry* const entry = queue.table->find(message.routing_key());
     // The entry may be outdated while the table has not taken all earlier writes.
     const bool is_current = queue.order.ready() == 0;
+    const amqp::Properties properties(message.properties());
     if (properties.type() == ByteView(kWillUpdateType))
-        return !is_current || !entry || entry->epoch() != *epoch;
-    if (message.body().empty()) return entry ? entry->epoch() > *epoch : is_current;
-    return entry && entry->epoch() > *epoch + kWillEpochMargin;
+        return !is_current || !entry || entry->stamp() != properties.timestamp();
+    return message.body().empty() && !entry && is_current;
 }
 
 /// Returns true if the entry has expired, or if its owner has been deleted.
@@ -291,7 +283,7 @@ void serve_reads(CoreContext& core, Queue& queue) {
 /// Returns true for the small lasting additions without which a stored session cannot go on.
 bool lets_session_go_on(const KeyTable& table, const Message& message, ByteView name) {
     if (name == kIdentitiesKey) return message.body().size() <= kShortIdentitiesBytes;
-    // The record of a session gains its epoch, salt and user only once.
+    // The record of a session gains its salt and user only once.
     return name == kSessionRecordKey && table.find(message.routing_key());
 }
 
@@ -330,7 +322,7 @@ void run_table(CoreContext& core, Paging& paging, Queue& queue, bool may_deliver
 }
 
 bool table_refuses(CoreContext& core, Queue& queue, const Message& message) {
-    if (message.exchange() != ByteView(queue.entry.name) || is_overtaken(queue, message))
+    if (message.exchange() != ByteView(queue.entry.name) || misses_its_will(queue, message))
         return true;
     KeyTable& table = *queue.table;
     if (write_fits(core, queue, message)) return false;

@@ -11,7 +11,7 @@ namespace lvt::broker {
 
 /// Takes the queue's ready messages, and serves its consumers if `may_deliver`.
 void run_table(CoreContext& core, Paging& paging, Queue& queue, bool may_deliver);
-/// Returns true if the message is no write of the table, has an old epoch, or finds no memory.
+/// Returns true if the message is no write of the table, misses the will that it changes, or finds no memory.
 bool table_refuses(CoreContext& core, Queue& queue, const Message& message);
 /// Erases all entries but the wills, and returns their number.
 std::uint64_t clear_table(CoreContext& core, Queue& queue);

@@ -26,7 +26,7 @@ bool KeyTable::OwnerLast::operator()(ByteView left, ByteView right) const {
     return std::pair(without_owner(left), left) < std::pair(without_owner(right), right);
 }
 
-std::uint64_t KeyTable::Entry::epoch() const {
+std::uint64_t KeyTable::Entry::stamp() const {
     return amqp::Properties(properties()).timestamp().value_or(0);
 }
 

@@ -23,8 +23,8 @@ public:
         ShortView key() const { return ShortView::sized(bytes.data(), key_size); }
         ByteView properties() const { return ByteView(bytes).substr(key_size, properties_size); }
         ByteView body() const { return ByteView(bytes).substr(key_size + properties_size); }
-        /// Returns the epoch of the entry's writer (api/tables.h), or 0.
-        std::uint64_t epoch() const;
+        /// Returns the entry's `timestamp`, or 0.
+        std::uint64_t stamp() const;
         bool has_expired(std::uint64_t now_ms) const {
             return expiration_ms && published_at_ms + *expiration_ms <= now_ms;
         }

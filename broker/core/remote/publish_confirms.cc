@@ -7,14 +7,11 @@
 #include "protocol/base/assert.h"
 
 #include <algorithm>
+#include <ranges>
 
 namespace lvt::broker {
 
 namespace {
-
-/// This covers an election of the cluster's leader, and the deletion that it then proposes.
-constexpr Milliseconds kTransientDeletionTimeout{5000};
-constexpr Milliseconds kTransientDeletionCheck{50};
 
 /// Returns what awaits the answer to this publish, or to a later one.
 std::deque<AwaitedPublish>::iterator awaited_at(RemoteNode& peer, std::uint64_t number) {
@@ -145,15 +142,6 @@ void PublishConfirms::finish_publish(AwaitedPublish& done, bool lost) {
         mover_.finish_move(std::get<RemoteMove>(done.what));
 }
 
-void PublishConfirms::confirm_unanswered(RemoteNode& peer, std::uint64_t number) {
-    if (const auto run = take_out(peer, number)) return send(run->channel, run->seqnos, false);
-    const auto found = awaited_at(peer, number);
-    if (found == peer.awaited.end() || found->number != number || !found->is_transient) return;
-    AwaitedPublish awaited = std::move(*found);
-    peer.awaited.erase(found);
-    finish_publish(awaited, false);
-}
-
 std::optional<AwaitedPublish> PublishConfirms::withdraw(RemoteNode& peer, const KeptPublish& kept) {
     const std::uint64_t bytes = kept.publish.message->charge();
     const auto batch =
@@ -183,8 +171,6 @@ void PublishConfirms::lose_publishes(RemoteNode& peer) {
     peer.published = peer.answered = 0;
     peer.unanswered.clear();
     peer.unanswered_bytes = 0;
-    outages_[peer.id].has_exited = false;
-    outages_[peer.id].deleted_by = core_.now.monotonic + kTransientDeletionTimeout;
     for (AwaitedPublish& lost : all) {
         if (auto* const move = std::get_if<RemoteMove>(&lost.what))
             mover_.forward_move(std::move(*move));
@@ -193,37 +179,30 @@ void PublishConfirms::lose_publishes(RemoteNode& peer) {
         else
             finish_publish(lost, true);
     }
+    on_definitions();
     flow_control_.release_if_any();
 }
 
 void PublishConfirms::miss_transient(cluster::NodeId node, AwaitedPublish publish) {
     if (const auto* const wait = std::get_if<RemoteWaitPtr>(&publish.what))
         publish.is_passed_over |= (*wait)->needs_live_queue;
-    Outage& outage = outages_[node];
-    if (outage.has_exited || core_.now.monotonic >= outage.deleted_by)
-        return finish_publish(publish, !outage.has_exited);
-    outage.undecided.push_back(std::move(publish));
-    if (!next_check_) next_check_ = core_.now.monotonic + kTransientDeletionCheck;
+    if (exited_.contains(node)) return finish_publish(publish, false);
+    missed_[node].push_back(std::move(publish));
 }
 
 void PublishConfirms::on_node_gone(cluster::NodeId node) {
-    Outage& outage = outages_[node];
-    outage.has_exited = true;
-    decide(outage, false);
+    exited_.insert(node);
+    finish_missed(node, false);
 }
 
-void PublishConfirms::on_timer() {
-    const Milliseconds now = core_.now.monotonic;
-    if (!next_check_ || now < *next_check_) return;
-    next_check_.reset();
-    for (auto& [node, outage] : outages_) {
-        if (outage.undecided.empty()) continue;
-        const bool queues_remain = has_transient_queues(node);
-        if (queues_remain && now < outage.deleted_by)
-            next_check_ = now + kTransientDeletionCheck;
-        else
-            decide(outage, queues_remain);
-    }
+void PublishConfirms::on_peer_up(cluster::NodeId node) {
+    exited_.erase(node);
+    finish_missed(node, true);
+}
+
+void PublishConfirms::on_definitions() {
+    for (const cluster::NodeId node : missed_ | std::views::keys | std::ranges::to<std::vector>())
+        if (!has_transient_queues(node)) finish_missed(node, false);
 }
 
 bool PublishConfirms::has_transient_queues(cluster::NodeId node) const {
@@ -234,8 +213,9 @@ bool PublishConfirms::has_transient_queues(cluster::NodeId node) const {
     return found;
 }
 
-void PublishConfirms::decide(Outage& outage, bool lost) {
-    for (AwaitedPublish& one : std::exchange(outage.undecided, {})) finish_publish(one, lost);
+void PublishConfirms::finish_missed(cluster::NodeId node, bool lost) {
+    if (const auto missed = missed_.extract(node))
+        for (AwaitedPublish& one : missed.mapped()) finish_publish(one, lost);
 }
 
 void PublishConfirms::send(const ChannelKey& key, Waiter::ConfirmRun run, bool is_nack) {

@@ -11,6 +11,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <vector>
 
 namespace lvt::broker {
@@ -37,33 +38,25 @@ public:
     void answered(const RemoteWaitPtr& wait, bool refused);
     /// Confirms the publish, or nacks it if it is `lost`.
     void finish_publish(AwaitedPublish& done, bool lost);
-    /// Confirms a publish to transient queues without the node's answer (see SilentNodes).
-    void confirm_unanswered(RemoteNode& peer, std::uint64_t number);
     /// Stops expecting the node's answer to a publish. Returns what waits for that answer.
     static std::optional<AwaitedPublish> withdraw(RemoteNode& peer, const KeptPublish& kept);
     /// Nacks the unanswered publishes to the unreplicated queues of a node whose stream has ended.
     void lose_publishes(RemoteNode& peer);
     /// Handles a publish that has missed transient queues of an unreachable node. It is confirmed
-    /// if these turn out to have died, and nacked if the node may still serve them.
+    /// when these have ended with the node's process or service, and nacked if the node returns.
     void miss_transient(cluster::NodeId node, AwaitedPublish publish);
+    /// Returns true if such a publish waits.
+    bool has_missed(cluster::NodeId node) const { return missed_.contains(node); }
     /// Reports that the process of a node whose stream has ended is known to have exited.
     void on_node_gone(cluster::NodeId node);
-    void on_timer();
-    std::optional<Milliseconds> next_deadline() const { return next_check_; }
+    void on_peer_up(cluster::NodeId node);
+    void on_definitions();
 
 private:
-    /// Describes the last end of the stream to a node.
-    struct Outage {
-        bool has_exited = false;
-        /// The majority deletes the transient queues of a lost node before this monotonic time.
-        Milliseconds deleted_by{0};
-        std::vector<AwaitedPublish> undecided;
-    };
-
     /// Counts a part that has passed the message over. Returns true if that fails the publish.
     bool pass_over(RemoteWait& wait);
     bool has_transient_queues(cluster::NodeId node) const;
-    void decide(Outage& outage, bool lost);
+    void finish_missed(cluster::NodeId node, bool lost);
     void send(const ChannelKey& key, Waiter::ConfirmRun run, bool is_nack);
 
     CoreContext& core_;
@@ -71,8 +64,9 @@ private:
     FlowControl& flow_control_;
     RemoteMover& mover_;
     WaiterListener& listener_;
-    std::map<cluster::NodeId, Outage> outages_;
-    std::optional<Milliseconds> next_check_;
+    std::map<cluster::NodeId, std::vector<AwaitedPublish>> missed_;
+    /// These nodes have had no stream since their process ended.
+    std::set<cluster::NodeId> exited_;
 };
 
 }  // namespace lvt::broker

@@ -16,7 +16,6 @@
 #include "broker/core/remote/outbox.h"
 #include "broker/core/remote/publish_confirms.h"
 #include "broker/core/remote/publish_retries.h"
-#include "broker/core/remote/silent_nodes.h"
 
 #include <boost/container/small_vector.hpp>
 
@@ -256,8 +255,6 @@ void RemotePublishes::send_parts(
         const bool is_transient =
             has_own && std::ranges::find(parts.durable, peer) == parts.durable.end();
         if (has_own) {
-            const bool is_clean = is_transient && parts.is_awaited && !parts.is_import;
-            if (is_clean) silent_nodes_.on_publish(*peer);
             send_publish(*peer, parts.message, parts.is_awaited);
             if (wait) await_last_publish(*peer, wait, is_transient);
         }

@@ -15,7 +15,6 @@ class Peers;
 class PublishConfirms;
 class PublishRetries;
 class Sessions;
-class SilentNodes;
 struct Enqueued;
 
 class RemotePublishes {
@@ -23,7 +22,7 @@ public:
     RemotePublishes(
         CoreContext& core, Sessions& sessions, Peers& peers, FlowControl& flow_control,
         Enqueuer& enqueuer, DeadLetters& dead_letters, PublishRetries& retries,
-        PublishConfirms& confirms, SilentNodes& silent_nodes)
+        PublishConfirms& confirms)
         : core_(core),
           sessions_(sessions),
           peers_(peers),
@@ -31,8 +30,7 @@ public:
           enqueuer_(enqueuer),
           dead_letters_(dead_letters),
           retries_(retries),
-          confirms_(confirms),
-          silent_nodes_(silent_nodes) {}
+          confirms_(confirms) {}
 
     /// Returns false if a queue rejected the message or is unavailable. If `transaction` is not
     /// null, it collects the answers in place of a confirm.
@@ -59,7 +57,6 @@ private:
     DeadLetters& dead_letters_;
     PublishRetries& retries_;
     PublishConfirms& confirms_;
-    SilentNodes& silent_nodes_;
 };
 
 }  // namespace lvt::broker

@@ -19,6 +19,12 @@ std::optional<std::string_view> bearer_token(const http::Request& request) {
 
 void log_in(
     Authenticator& authenticator, const http::Request& request, LogSink& log, LoginDone done) {
+    if (!authenticator.has_current_users())
+        return done(
+            {std::nullopt,
+             "this node does not reach a majority of its cluster, and cannot check a login. Use "
+             "`leveret ctl` on its machine",
+             true});
     const std::optional<std::string_view> token = bearer_token(request);
     const auto credentials = token ? http::Credentials{"", std::string(*token)}
                                    : http::basic_credentials(request.header("authorization"));

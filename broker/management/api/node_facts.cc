@@ -13,7 +13,7 @@ namespace json = boost::json;
 
 struct Number {
     std::string_view key;
-    std::uint64_t NodeFacts::*member;
+    std::uint64_t NodeFacts::* member;
 };
 constexpr Number kNumbers[] = {
     {"uptime", &NodeFacts::uptime_ms},
@@ -110,8 +110,7 @@ std::string encode_node_facts(const ToldFacts& facts) {
         {"clock", facts.clock_ms},
         {"product", facts.product},
         {"version", facts.version},
-        {"leveret_version", facts.leveret_version},
-        {"links", json::array(facts.links.begin(), facts.links.end())}};
+        {"leveret_version", facts.leveret_version}};
     for (const Number& one : kNumbers) out[one.key] = facts.*one.member;
     encode_storage_facts(facts, out);
     out["diverged_shards"] =
@@ -150,7 +149,6 @@ std::optional<ToldFacts> decode_node_facts(std::string_view text_given) {
     out.product = string_field(*from, "product");
     out.version = string_field(*from, "version");
     out.leveret_version = string_field(*from, "leveret_version");
-    out.links = fact_ids(*from, "links");
     out.diverged_shards = fact_ids(*from, "diverged_shards");
     out.dispensable = fact_ids(*from, "dispensable");
     out.complete_shards = fact_ids(*from, "complete_shards");

@@ -37,8 +37,6 @@ struct ToldFacts : NodeFacts {
     bool is_copying = false;
     /// The highest commit that it knows of each member, itself included, by the member's ID.
     std::map<std::uint64_t, StoredCommit> commits = {};
-    /// The ids of the members to which its connections work in both directions, and its own.
-    std::vector<std::uint64_t> links = {};
     /// The shards whose log contradicts its replica, so that it takes no part in them. The ID 0
     /// stands for the definitions.
     std::vector<std::uint64_t> diverged_shards = {};

@@ -4,6 +4,7 @@
 #include "protocol/base/byte_writer.h"
 
 #include <algorithm>
+#include <ranges>
 
 namespace lvt::broker::mqtt {
 namespace {
@@ -12,12 +13,9 @@ enum class RegistryMessage : std::uint8_t {
     claim = 1,
     /// The sender has seen the receiver's claim of this key, so its own is the later one.
     later_claim = 2,
-    answer = 3,
-    probe = 4,
-    is_absent = 5,
-    is_connected = 6,
-    withdrawal = 7,
-    refusal = 8,
+    own_claim = 3,
+    answer = 4,
+    refusal = 5,
 };
 
 Bytes registry_message(
@@ -30,46 +28,68 @@ Bytes registry_message(
 
 }  // namespace
 
-void ClientRegistry::claim(
-    const Bytes& key, const ClientAddress& client, const std::vector<cluster::NodeId>& peers,
-    const Bytes& user) {
-    if (is_held_by_other_user(key, user)) return hooks_.refuse(client);
-    Entry& entry = entries_[key];
-    evict_last(entry);
-    entry.claims.push_back({client, ++last_number_, peers, user});
-    if (!peers.empty()) asking_[last_number_] = key;
-    for (const cluster::NodeId peer : peers) {
-        const bool is_later = std::ranges::count(entry.debts, peer, &Debt::peer) > 0;
-        const auto kind = is_later ? RegistryMessage::later_claim : RegistryMessage::claim;
-        hooks_.relay(peer, registry_message(kind, last_number_, key, user));
+void ClientRegistry::set_peers(std::vector<cluster::NodeId> peers) {
+    for (const cluster::NodeId peer : std::exchange(peers_, std::move(peers))) {
+        if (std::ranges::contains(peers_, peer)) continue;
+        for (const auto& [number, key] : std::map(asking_)) on_answer(number, peer);
     }
+}
+
+void ClientRegistry::claim(
+    const Bytes& key, const ClientAddress& client, const Bytes& user, bool is_generated) {
+    if (is_held_by_other_user(key, user)) return hooks_.notify(client, Notice::foreign_client_id);
+    add(key,
+        {client, ++last_number_, is_generated ? std::vector<cluster::NodeId>() : peers_, user});
+}
+
+void ClientRegistry::claim_if_free(const Bytes& key) {
+    if (!entries_.contains(key)) add(key, {kOwnAddress, ++last_number_, peers_, {}});
+}
+
+void ClientRegistry::add(const Bytes& key, Claim claim) {
+    std::vector<Claim>& claims = entries_[key].claims;
+    if (!claims.empty()) defeat(key, claims.back(), Notice::evicted);
+    const Claim& added = claims.emplace_back(std::move(claim));
+    if (!added.awaited.empty()) asking_[added.number] = key;
+    for (const cluster::NodeId peer : added.awaited)
+        if (!interrupted_.contains(peer)) send(key, added, peer);
     advance(key);
+}
+
+void ClientRegistry::send(const Bytes& key, const Claim& claim, cluster::NodeId peer) {
+    const bool is_later = std::ranges::contains(entries_.at(key).debts, peer, &Debt::peer);
+    const auto of_client = is_later ? RegistryMessage::later_claim : RegistryMessage::claim;
+    const RegistryMessage kind = claim.is_own() ? RegistryMessage::own_claim : of_client;
+    hooks_.relay(peer, registry_message(kind, claim.number, key, claim.user));
+}
+
+ClientRegistry::Claim& ClientRegistry::asking_claim(std::uint64_t number) {
+    return *std::ranges::find(entries_.at(asking_.at(number)).claims, number, &Claim::number);
+}
+
+void ClientRegistry::repeat_claims() {
+    for (const cluster::NodeId peer : std::exchange(interrupted_, {})) {
+        for (const auto& [number, key] : asking_) {
+            const Claim& claim = asking_claim(number);
+            if (!claim.has_lost && std::ranges::contains(claim.awaited, peer))
+                send(key, claim, peer);
+        }
+    }
+}
+
+std::vector<cluster::NodeId> ClientRegistry::awaited_peers() const {
+    std::set<cluster::NodeId> peers;
+    for (const Bytes& key : asking_ | std::views::values)
+        peers.insert_range(entries_.at(key).claims.back().awaited);
+    return peers | std::ranges::to<std::vector>();
 }
 
 bool ClientRegistry::is_held_by_other_user(const Bytes& key, ByteView user) const {
     const auto entry = entries_.find(key);
     return entry != entries_.end() &&
            std::ranges::any_of(entry->second.claims, [user](const Claim& one) {
-               return (one.is_admitted || one.has_stopped_waiting) && !one.user.empty() &&
-                      one.user != user;
+               return one.is_admitted && !one.is_own() && one.user != user;
            });
-}
-
-void ClientRegistry::stop_waiting(const Bytes& key, const ClientAddress& client) {
-    const auto entry = entries_.find(key);
-    if (entry == entries_.end()) return;
-    for (Claim& claim : entry->second.claims) claim.has_stopped_waiting |= claim.client == client;
-}
-
-void ClientRegistry::withdraw(
-    const Bytes& key, const ClientAddress& client,
-    const std::vector<cluster::NodeId>& peers) const {
-    const auto entry = entries_.find(key);
-    if (entry == entries_.end()) return;
-    const Claim& last = entry->second.claims.back();
-    if (last.client != client || last.is_evicted) return;
-    for (const cluster::NodeId peer : peers)
-        hooks_.relay(peer, registry_message(RegistryMessage::withdrawal, last.number, key));
 }
 
 void ClientRegistry::release(const Bytes& key, const ClientAddress& client) {
@@ -82,103 +102,73 @@ void ClientRegistry::release(const Bytes& key, const ClientAddress& client) {
     advance(key);
 }
 
-void ClientRegistry::probe(
-    const Bytes& key, std::vector<cluster::NodeId> peers, std::function<void(bool)> done) {
-    if (peers.empty()) return done(false);
-    ++last_number_;
-    for (const cluster::NodeId peer : peers)
-        hooks_.relay(peer, registry_message(RegistryMessage::probe, last_number_, key));
-    probes_[last_number_] = {std::move(peers), std::move(done)};
-}
-
-void ClientRegistry::on_probe_answer(
-    std::uint64_t number, cluster::NodeId peer, bool is_connected) {
-    const auto found = probes_.find(number);
-    if (found == probes_.end()) return;
-    std::erase(found->second.awaited, peer);
-    if (is_connected || found->second.awaited.empty())
-        probes_.extract(found).mapped().done(is_connected);
-}
-
-void ClientRegistry::on_relayed(const Relayed& relayed, cluster::NodeId self) {
-    if (relayed.kind != Relayed::Kind::message) {
-        for (const auto& [number, key] : std::map(asking_)) on_answer(number, relayed.peer);
-        for (const auto& [number, probe] : std::map(probes_))
-            on_probe_answer(number, relayed.peer, false);
-        return;
-    }
+void ClientRegistry::on_relayed(const Relayed& relayed) {
+    if (relayed.kind != Relayed::Kind::message) return on_stream_ended(relayed.peer);
     ByteReader in(relayed.bytes);
     in.u8();
     const auto kind = static_cast<RegistryMessage>(in.u8());
     const std::uint64_t number = in.u64();
     const ByteView user = in.view(in.u32());
     if (!in.ok()) return;
-    if (kind == RegistryMessage::refusal) return on_refusal(number);
-    if (kind == RegistryMessage::answer) return on_answer(number, relayed.peer);
-    if (kind == RegistryMessage::is_absent || kind == RegistryMessage::is_connected)
-        return on_probe_answer(number, relayed.peer, kind == RegistryMessage::is_connected);
-    if (kind == RegistryMessage::probe) {
-        const auto answer = is_claimed(Bytes(in.rest())) ? RegistryMessage::is_connected
-                                                         : RegistryMessage::is_absent;
-        return hooks_.relay(relayed.peer, registry_message(answer, number));
+    const Bytes key(in.rest());
+    const auto reply = [&](RegistryMessage with) {
+        hooks_.relay(relayed.peer, registry_message(with, number));
+    };
+    switch (kind) {
+        case RegistryMessage::claim:
+        case RegistryMessage::later_claim:
+            if (is_held_by_other_user(key, user)) return reply(RegistryMessage::refusal);
+            return on_peer_claim(
+                key, {relayed.peer, number, last_number_}, kind == RegistryMessage::later_claim);
+        case RegistryMessage::own_claim:
+            return reply(
+                entries_.contains(key) ? RegistryMessage::refusal : RegistryMessage::answer);
+        case RegistryMessage::answer:
+            return on_answer(number, relayed.peer);
+        case RegistryMessage::refusal:
+            if (asking_.contains(number))
+                defeat(asking_.at(number), asking_claim(number), Notice::foreign_client_id);
+            return;
     }
-    if (kind == RegistryMessage::withdrawal && hooks_.on_peer_withdrawal)
-        return hooks_.on_peer_withdrawal(Bytes(in.rest()), relayed.peer);
-    if (kind != RegistryMessage::claim && kind != RegistryMessage::later_claim) return;
-    if (is_held_by_other_user(Bytes(in.rest()), user))
-        return hooks_.relay(relayed.peer, registry_message(RegistryMessage::refusal, number));
-    on_peer_claim(
-        Bytes(in.rest()),
-        {relayed.peer, number, last_number_},
-        kind == RegistryMessage::later_claim,
-        relayed.peer < self);
 }
 
-void ClientRegistry::on_peer_claim(
-    const Bytes& key, const Debt& debt, bool is_later, bool is_lower) {
-    if (hooks_.on_peer_claim) hooks_.on_peer_claim(key, debt.peer);
+void ClientRegistry::on_stream_ended(cluster::NodeId peer) {
+    if (!interrupted_.insert(peer).second) return;
+    // The peer's next process would take an answer for one to its own claim with that number.
+    for (auto& [key, entry] : entries_)
+        std::erase_if(entry.debts, [peer](const Debt& debt) { return debt.peer == peer; });
+}
+
+void ClientRegistry::on_peer_claim(const Bytes& key, Debt debt, bool is_later) {
     Entry& entry = entries_[key];
-    // Two claims have crossed if the peer made its own before it saw this node's. The node with the
-    // higher ID wins, and the other one evicts its client.
-    const bool have_crossed =
-        !entry.claims.empty() && std::ranges::count(entry.claims.back().awaited, debt.peer) > 0;
-    const bool stays =
-        have_crossed && !is_later && (is_lower || entry.claims.back().has_stopped_waiting);
-    if (!stays) evict_last(entry);
-    // The peer would otherwise keep its client too.
-    if (stays && !is_lower)
-        hooks_.relay(
-            debt.peer,
-            registry_message(
-                RegistryMessage::later_claim,
-                entry.claims.back().number,
-                key,
-                entry.claims.back().user));
+    if (!entry.claims.empty()) {
+        Claim& last = entry.claims.back();
+        // Two claims have crossed if the peer made its own before it saw this node's. The node with
+        // the higher ID wins, and the other one evicts its client.
+        const bool have_crossed = !is_later && !last.is_own() && !last.has_lost &&
+                                  std::ranges::contains(last.awaited, debt.peer);
+        if (have_crossed && debt.peer < self_)
+            debt.after = last.number - 1;
+        else
+            defeat(key, last, Notice::evicted);
+    }
     entry.debts.push_back(debt);
-    if (stays) entry.debts.back().after = entry.claims.back().number - 1;
     advance(key);
 }
 
 void ClientRegistry::on_answer(std::uint64_t number, cluster::NodeId peer) {
-    const auto asking = asking_.find(number);
-    if (asking == asking_.end()) return;
-    const Bytes key = asking->second;
-    Claim& claim = *std::ranges::find(entries_[key].claims, number, &Claim::number);
+    if (!asking_.contains(number)) return;
+    Claim& claim = asking_claim(number);
     std::erase(claim.awaited, peer);
-    if (claim.awaited.empty()) asking_.erase(asking);
-    advance(key);
+    if (claim.awaited.empty()) advance(asking_.extract(number).mapped());
 }
 
-void ClientRegistry::on_refusal(std::uint64_t number) {
-    // The claim still awaits that peer, so it is never admitted.
-    if (const auto asking = asking_.extract(number))
-        hooks_.refuse(
-            std::ranges::find(entries_[asking.mapped()].claims, number, &Claim::number)->client);
-}
-
-void ClientRegistry::evict_last(Entry& entry) const {
-    if (!entry.claims.empty() && !std::exchange(entry.claims.back().is_evicted, true))
-        hooks_.evict(entry.claims.back().client);
+void ClientRegistry::defeat(const Bytes& key, Claim& claim, Notice notice) const {
+    if (std::exchange(claim.has_lost, true)) return;
+    if (!claim.is_own())
+        hooks_.notify(claim.client, notice);
+    else if (!claim.is_admitted)
+        hooks_.on_own_claim(key, false);
 }
 
 void ClientRegistry::advance(const Bytes& key) {
@@ -193,8 +183,8 @@ void ClientRegistry::advance(const Bytes& key) {
         return;
     }
     Claim& first = entry.claims.front();
-    if (!first.is_evicted && first.awaited.empty() && !std::exchange(first.is_admitted, true))
-        hooks_.admit(first.client);
+    if (first.has_lost || !first.awaited.empty() || std::exchange(first.is_admitted, true)) return;
+    first.is_own() ? hooks_.on_own_claim(key, true) : hooks_.notify(first.client, Notice::admitted);
 }
 
 }  // namespace lvt::broker::mqtt

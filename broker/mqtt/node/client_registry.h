@@ -1,6 +1,6 @@
-// ClientRegistry gives each client ID of a virtual host to one connection in the whole cluster.
-// A new connection of the same user evicts the old ones, and is admitted once their sessions are
-// closed in the core.
+// ClientRegistry gives each client ID of a virtual host to one holder in the whole cluster. A claim
+// evicts the earlier connections of its user. It is admitted when each node in service has answered
+// that their commands have ended, or is expelled.
 // docs/internals/mqtt.md has the messages between nodes.
 #pragma once
 
@@ -8,6 +8,7 @@
 
 #include <functional>
 #include <map>
+#include <set>
 #include <vector>
 
 namespace lvt::broker::mqtt {
@@ -15,62 +16,59 @@ namespace lvt::broker::mqtt {
 /// The messages between the registries of two nodes start with this byte.
 inline constexpr std::uint8_t kRegistryService = 2;
 
-/// One thread uses it.
+/// One thread uses it. A key names the virtual host and the client ID.
 class ClientRegistry {
 public:
     /// None of these may call the registry.
     struct Hooks {
-        std::function<void(const ClientAddress&)> admit;
-        std::function<void(const ClientAddress&)> evict;
+        /// The notice is `admitted`, `evicted` or `foreign_client_id`.
+        std::function<void(const ClientAddress&, Notice)> notify;
         std::function<void(cluster::NodeId, Bytes)> relay;
-        /// These get the key of each claim that a peer makes or withdraws. They may be null.
-        std::function<void(const Bytes&, cluster::NodeId)> on_peer_claim = nullptr;
-        std::function<void(const Bytes&, cluster::NodeId)> on_peer_withdrawal = nullptr;
-        /// A connection of another user has the client ID, and keeps it.
-        std::function<void(const ClientAddress&)> refuse = nullptr;
+        /// This gets the outcome of claim_if_free(), perhaps from within that call.
+        std::function<void(const Bytes& key, bool is_admitted)> on_own_claim;
     };
 
-    explicit ClientRegistry(Hooks hooks) : hooks_(std::move(hooks)) {}
+    ClientRegistry(cluster::NodeId self, Hooks hooks) : self_(self), hooks_(std::move(hooks)) {}
 
-    /// `key` names the virtual host and the client ID. Every claim must be released. A claim without
-    /// a user is the node's own, and gives way to any user.
-    void claim(
-        const Bytes& key, const ClientAddress& client, const std::vector<cluster::NodeId>& peers,
-        const Bytes& user = {});
-    /// The client goes on without the missing answers. It then wins against a claim that one of those
-    /// nodes has made meanwhile, because that node's client has probably given up and come here.
-    void stop_waiting(const Bytes& key, const ClientAddress& client);
-    /// Tells the peers that the claim has led to no connection, unless a later claim has evicted it.
-    void withdraw(
-        const Bytes& key, const ClientAddress& client,
-        const std::vector<cluster::NodeId>& peers) const;
+    /// Sets the other nodes that are in service.
+    void set_peers(std::vector<cluster::NodeId> peers);
+    /// Every claim must be released. No other node is asked about a generated client ID.
+    void claim(const Bytes& key, const ClientAddress& client, const Bytes& user, bool is_generated);
     void release(const Bytes& key, const ClientAddress& client);
-    /// Asks the peers whether one of them has a connection with the key, and disturbs none. `done`
-    /// may be called at once or never, and must not call the registry.
-    void probe(
-        const Bytes& key, std::vector<cluster::NodeId> peers,
-        std::function<void(bool is_connected)> done);
-    void on_relayed(const Relayed& relayed, cluster::NodeId self);
+    /// Claims the key for the node itself, which evicts nobody. It does nothing if this node has a
+    /// claim, and fails if another one has. release_own() must follow each outcome.
+    void claim_if_free(const Bytes& key);
+    void release_own(const Bytes& key) { release(key, kOwnAddress); }
 
-    /// Returns true if a connection of this node has the key, or waits for it.
-    bool is_claimed(const Bytes& key) const { return entries_.contains(key); }
-    /// Calls visit(key, client) for each claim.
+    void on_relayed(const Relayed& relayed);
+    /// Sends the claims again that may have been lost with a stream.
+    void repeat_claims();
+    /// Returns the nodes that owe an answer.
+    std::vector<cluster::NodeId> awaited_peers() const;
+
+    /// Calls visit(key, client) for each claim of a connection.
     template <class Visit>
     void for_each(const Visit& visit) const {
-        for (const auto& [key, entry] : entries_)
-            for (const Claim& claim : entry.claims) visit(key, claim.client);
+        for (const auto& [key, entry] : entries_) {
+            for (const Claim& claim : entry.claims)
+                if (!claim.is_own()) visit(key, claim.client);
+        }
     }
 
 private:
+    static constexpr ClientAddress kOwnAddress{UINT16_MAX, {}};
+
     struct Claim {
+        bool is_own() const { return client == kOwnAddress; }
+
         ClientAddress client;
         std::uint64_t number = 0;
         /// These nodes have not answered yet.
         std::vector<cluster::NodeId> awaited;
         Bytes user;
         bool is_admitted = false;
-        bool has_stopped_waiting = false;
-        bool is_evicted = false;
+        /// It has been evicted or refused, and only waits for its release.
+        bool has_lost = false;
     };
     /// A peer's claim, which is answered when the local claims up to `after` are released.
     struct Debt {
@@ -78,30 +76,31 @@ private:
         std::uint64_t number = 0;
         std::uint64_t after = 0;
     };
-    struct Probe {
-        std::vector<cluster::NodeId> awaited;
-        std::function<void(bool)> done;
-    };
     struct Entry {
-        /// The oldest comes first, and all but the last are evicted.
+        /// The oldest comes first, and all but the last have lost.
         std::vector<Claim> claims;
         std::vector<Debt> debts;
     };
 
+    void add(const Bytes& key, Claim claim);
+    void send(const Bytes& key, const Claim& claim, cluster::NodeId peer);
+    Claim& asking_claim(std::uint64_t number);
     bool is_held_by_other_user(const Bytes& key, ByteView user) const;
-    void on_refusal(std::uint64_t number);
-    void on_peer_claim(const Bytes& key, const Debt& debt, bool is_later, bool is_lower);
+    void on_peer_claim(const Bytes& key, Debt debt, bool is_later);
     void on_answer(std::uint64_t number, cluster::NodeId peer);
-    void on_probe_answer(std::uint64_t number, cluster::NodeId peer, bool is_connected);
-    void evict_last(Entry& entry) const;
+    void on_stream_ended(cluster::NodeId peer);
+    void defeat(const Bytes& key, Claim& claim, Notice notice) const;
     /// Admits and answers what has become possible, and erases an empty entry.
     void advance(const Bytes& key);
 
+    const cluster::NodeId self_;
     Hooks hooks_;
+    std::vector<cluster::NodeId> peers_;
+    /// These peers get their claims only from repeat_claims(), so that none arrives twice.
+    std::set<cluster::NodeId> interrupted_;
     std::map<Bytes, Entry> entries_;
     /// This has the key of each claim that waits for a peer.
     std::map<std::uint64_t, Bytes> asking_;
-    std::map<std::uint64_t, Probe> probes_;
     std::uint64_t last_number_ = 0;
 };
 

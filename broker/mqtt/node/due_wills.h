@@ -1,5 +1,6 @@
 // DueWills runs at the leader of a session table. It publishes the stored wills whose connections
-// cannot do so: those that wait for their delay, and those of a process that has ended.
+// cannot do so: those that wait for their delay, and those of a node that has left service.
+// It holds the claim of the client ID meanwhile, so a will precedes the client's next connection.
 #pragma once
 
 #include "broker/mqtt/node/client_registry.h"
@@ -18,42 +19,29 @@ public:
     /// Returns true if a client has connected with the same retained will since the end of this
     /// will's connection, and is still there. `due_ms` is a time of the message clock.
     bool has_successor(
-        const Queue& table, const StoredWill& will, std::uint64_t epoch, std::uint64_t due_ms);
+        const Queue& table, const StoredWill& will, std::uint64_t stamp, std::uint64_t due_ms);
 
 private:
-    /// This has the epoch of the newest connection for each digest of a topic and a payload.
-    using Epochs = std::map<Bytes, std::uint64_t>;
+    /// This has the stamp of the newest connection for each digest of a topic and a payload.
+    using Stamps = std::map<Bytes, std::uint64_t>;
 
-    const Epochs& epochs_of(const Queue& table);
+    const Stamps& stamps_of(const Queue& table);
 
     const OwnWills& own_;
-    std::map<const Queue*, Epochs> tables_;
+    std::map<const Queue*, Stamps> tables_;
 };
 
 class DueWills {
 public:
-    /// While a will is published, the registry has a claim with this lane, so that a new connection
-    /// of the client comes after it.
-    static constexpr LaneIndex kLane = UINT16_MAX;
-
-    using Peers = std::function<std::vector<cluster::NodeId>()>;
-
-    DueWills(
-        ServiceParts& parts, OwnWills& own, WillRights& rights, ClientRegistry& registry,
-        Peers peers)
-        : parts_(parts),
-          own_(own),
-          rights_(rights),
-          registry_(registry),
-          peers_(std::move(peers)) {}
+    DueWills(ServiceParts& parts, OwnWills& own, WillRights& rights, ClientRegistry& registry)
+        : parts_(parts), own_(own), rights_(rights), registry_(registry) {}
 
     void on_tick();
     /// Returns a monotonic time, or nothing if only a new record can cause work.
     std::optional<Milliseconds> next_deadline() const;
-    /// Holds the will back for a while, because its client is connecting at that node.
-    void hold(const Bytes& key, cluster::NodeId peer);
-    /// The attempt to connect at that node has failed.
-    void end_hold(const Bytes& key, cluster::NodeId peer);
+    /// Keeps the outcome of a claim for the next tick.
+    void on_claim(const Bytes& key, bool is_admitted) { claims_.emplace_back(key, is_admitted); }
+    bool has_claims() const { return !claims_.empty(); }
 
 private:
     struct Table {
@@ -61,41 +49,36 @@ private:
         std::uint64_t served_since = 0;
         /// All entries up to this one have been looked at.
         storage::Seq seen = 0;
-        /// The writes that have waited for this leader have arrived by this monotonic time.
-        Milliseconds settled_at{0};
     };
     struct Waiting {
-        std::uint64_t epoch = 0;
+        std::uint64_t stamp = 0;
         /// This is a time of the message clock.
         std::uint64_t due_ms = 0;
         /// This is a monotonic time.
         Milliseconds not_before{0};
-        /// The latest claim of a peer holds the will back until this monotonic time.
-        Milliseconds held_until{0};
-        cluster::NodeId holder = {};
-        bool has_asked_peers = false;
-        /// The client is connected at another node, whose write to the table has failed.
-        bool has_moved = false;
         bool is_published = false;
     };
 
     void look_at(const Bytes& vhost, const Queue& queue);
+    /// Returns nothing unless this node leads the table, and that has the record.
+    std::optional<StoredWill> find_will(const Bytes& key, std::uint64_t stamp) const;
     /// Returns false if the record is gone, or has nothing more to wait for.
-    bool publish_if_due(const Bytes& key, Waiting& waiting, WillSuccessors& successors);
-    void ask_peers(const Bytes& key, const StoredWill& will, Waiting& waiting);
-    void publish_if_permitted(const Bytes& key, const StoredWill& will, std::uint64_t epoch);
-    /// Requires the claim of the key, and releases it.
-    void publish(const Bytes& key, const StoredWill& will, std::uint64_t epoch);
+    bool claim_if_due(const Bytes& key, const Waiting& waiting);
+    // These require the claim of the key, and release it.
+    void judge(const Bytes& key, WillSuccessors& successors);
+    void publish(const Bytes& key, std::uint64_t stamp);
+    void erase(const Bytes& key, std::uint64_t stamp);
+    void give_back(const Bytes& key);
 
     ServiceParts& parts_;
     OwnWills& own_;
     WillRights& rights_;
     ClientRegistry& registry_;
-    const Peers peers_;
     std::map<Bytes, Table> tables_;
     /// The key is that of a ClientName.
     std::map<Bytes, Waiting> waiting_;
-    std::map<cluster::NodeId, Bytes> tokens_;
+    std::vector<std::pair<Bytes, bool>> claims_;
+    ServiceList in_service_;
     /// A table of this node was not ready in the last tick.
     bool is_behind_ = false;
 };

@@ -58,7 +58,7 @@ void ExchangeWatch::restore_stored(const Bytes& vhost, const Queue& table) {
         const QueueEntry* const owner = parts_.topology().find_entry(uid);
         if (!owner) continue;
         StoredSession stored;
-        stored.add(key.substr(dot + 1), entry.properties(), entry.body());
+        stored.add(key.substr(dot + 1), entry.body());
         for (const auto& [filter, options, may_lack_dots] : stored.subscriptions) {
             if (!has_binding_key(filter, parts_.config)) continue;
             const PutBinding binding{

@@ -6,12 +6,14 @@
 
 #include <boost/json/parse.hpp>
 
+#include <ranges>
+
 namespace lvt::broker::mqtt {
 namespace {
 
 /// A member of a cluster ticks at this interval, and a single node only while it has work.
 constexpr Milliseconds kTickInterval{500};
-/// This is less than the time for which other nodes wait for the answer to a claim.
+/// A client may give a node up that stands still for this long.
 constexpr Milliseconds kPauseMin{2'500};
 
 }  // namespace
@@ -23,14 +25,13 @@ NodeHost::NodeHost(
       hooks_(std::move(hooks)),
       parts_{core, config, random, log, TableClient(first_slot)},
       // Each call of the registry is a turn of its own, so its hooks may call the core.
-      registry_({
-          [this](const ClientAddress& client) { notify(client, Notice::admitted); },
-          [this](const ClientAddress& client) { notify(client, Notice::evicted); },
-          [this](cluster::NodeId peer, Bytes bytes) { core_.relay(peer, std::move(bytes)); },
-          [this](const Bytes& key, cluster::NodeId peer) { due_wills_.hold(key, peer); },
-          [this](const Bytes& key, cluster::NodeId peer) { due_wills_.end_hold(key, peer); },
-          [this](const ClientAddress& client) { notify(client, Notice::foreign_client_id); },
-      }) {
+      registry_(
+          core.topology().node(),
+          {
+              std::bind_front(&NodeHost::notify, this),
+              [this](cluster::NodeId peer, Bytes bytes) { core_.relay(peer, std::move(bytes)); },
+              [this](const Bytes& key, bool is_admitted) { due_wills_.on_claim(key, is_admitted); },
+          }) {
     parts_.notify = [this](const ClientAddress& client, Notice notice) { notify(client, notice); };
     parts_.run = std::bind_front(&NodeHost::run, this);
     parts_.change = [this](ChangeDefinitions change, std::function<void(bool)> done) {
@@ -45,14 +46,26 @@ NodeHost::NodeHost(
 void NodeHost::run(std::function<void()> work) {
     hooks_.call([this, work = std::move(work)](Core& /*core*/, Time now) {
         parts_.now = now;
+        follow_service();
         work();
+        if (due_wills_.has_claims()) arm(now.monotonic);
         if (CommandBatch commands = parts_.tables.take_commands(); !commands.empty())
             hooks_.submit(std::move(commands));
     });
 }
 
+void NodeHost::follow_service() {
+    const Topology& topology = core_.topology();
+    if (std::exchange(followed_index_, topology.applied().index) == topology.applied().index)
+        return;
+    parts_.in_service = nodes_in_service(topology);
+    auto peers = parts_.in_service | std::views::keys | std::ranges::to<std::vector>();
+    std::erase(peers, topology.node());
+    registry_.set_peers(is_clustered_ ? std::move(peers) : std::vector<cluster::NodeId>());
+}
+
 void NodeHost::notify(const ClientAddress& client, Notice notice) const {
-    if (client.lane != DueWills::kLane) hooks_.give(client.lane, effect_of(client.session, notice));
+    hooks_.give(client.lane, effect_of(client.session, notice));
 }
 
 void NodeHost::check_user(Bytes key, ClientAddress client, Bytes user) {
@@ -63,7 +76,7 @@ void NodeHost::check_user(Bytes key, ClientAddress client, Bytes user) {
         if (!entry || !entry->persistent) return notify(client, Notice::may_claim);
         const auto stored = std::make_shared<StoredSession>();
         const auto visit = [stored](const Message& record) {
-            stored->add(record.routing_key(), record.properties(), record.body());
+            stored->add(record.routing_key(), record.body());
             return false;
         };
         const auto answer = [this, client, user, stored](bool is_read) {
@@ -76,41 +89,30 @@ void NodeHost::check_user(Bytes key, ClientAddress client, Bytes user) {
 
 void NodeHost::claim(Bytes key, ClientAddress client, Bytes user, bool is_generated) {
     run([this, key = std::move(key), client, user = std::move(user), is_generated] {
-        const bool asks = is_clustered_ && !is_generated;
-        registry_.claim(key, client, asks ? hooks_.peers() : std::vector<cluster::NodeId>(), user);
-    });
-}
-
-void NodeHost::stop_waiting(Bytes key, ClientAddress client) {
-    run([this, key = std::move(key), client] { registry_.stop_waiting(key, client); });
-}
-
-void NodeHost::withdraw(Bytes key, ClientAddress client) {
-    run([this, key = std::move(key), client] {
-        if (is_clustered_) registry_.withdraw(key, client, hooks_.peers());
+        registry_.claim(key, client, user, is_generated);
     });
 }
 
 void NodeHost::release(Bytes key, ClientAddress client, std::optional<StoredWill> waiting) {
     run([this, key = std::move(key), client, waiting = std::move(waiting)] {
-        own_wills_.finish(client, will_rights_.on_end(ClientName::of(key), client, waiting));
-        registry_.release(key, client);
+        own_wills_.finish(
+            client, will_rights_.on_end(ClientName::of(key), client, waiting), [this, key, client] {
+                registry_.release(key, client);
+            });
     });
 }
 
 void NodeHost::store_will(Bytes key, ClientAddress client, StoredWill will) {
-    run([this, key = std::move(key), client, will = std::move(will)] {
-        const ClientName name = ClientName::of(key);
+    run([this, name = ClientName::of(key), client, will = std::move(will)] {
+        if (!parts_.live_session(client)) return notify(client, Notice::will_not_stored);
         own_wills_.store(name, client, will_rights_.on_connect(name, client, will));
     });
 }
 
-void NodeHost::cancel_will(Bytes key) {
-    run([this, key = std::move(key)] { own_wills_.cancel(ClientName::of(key)); });
-}
-
-void NodeHost::check_will(ClientAddress client) {
-    run([this, client] { own_wills_.check(client); });
+void NodeHost::cancel_will(Bytes key, ClientAddress client) {
+    run([this, name = ClientName::of(key), client] {
+        if (parts_.live_session(client)) own_wills_.cancel(name, client);
+    });
 }
 
 void NodeHost::check_group(Bytes key, ClientAddress client, Bytes filter) {
@@ -154,13 +156,15 @@ void NodeHost::on_effects(EffectBatch& effects) {
 }
 
 void NodeHost::on_relayed(const Relayed& relayed) {
-    run([this, relayed] { registry_.on_relayed(relayed, core_.topology().node()); });
+    run([this, relayed] { registry_.on_relayed(relayed); });
 }
 
 void NodeHost::on_change() {
     read_mapping(kVhostsByPort, by_port_);
     read_mapping(kVhostsByCertificate, by_certificate_);
-    if (exchange_watch_.look()) run([this] { tick(); });
+    if (exchange_watch_.look() ||
+        (is_clustered_ && nodes_in_service(core_.topology()) != parts_.in_service))
+        run([this] { tick(); });
 }
 
 void NodeHost::arm(Milliseconds time) {
@@ -180,7 +184,8 @@ void NodeHost::tick() {
     const Milliseconds now = parts_.now.monotonic;
     if (now - kPauseMin > last_tick_.load()) resumed_at_ = now;
     last_tick_ = now;
-    is_cut_off_ = is_clustered_ && !hooks_.reaches_majority();
+    registry_.repeat_claims();
+    core_.await_relayed(registry_.awaited_peers());
     parts_.tables.close_idle_sessions();
     own_wills_.on_tick();
     due_wills_.on_tick();

@@ -19,11 +19,8 @@ public:
         /// Passes commands of the host's own lane to a later turn.
         std::function<void(CommandBatch)> submit;
         std::function<void(AdminRequest, std::function<void(AdminReply)>)> administer;
-        /// Returns the other members of the cluster.
-        std::function<std::vector<cluster::NodeId>()> peers;
         /// Asks for on_timer() at this monotonic time or earlier.
         std::function<void(Milliseconds)> arm;
-        std::function<bool()> reaches_majority = [] { return true; };
     };
 
     /// The core must have recovered. The host's sessions take their lane's slots from `first_slot` on.
@@ -36,13 +33,9 @@ public:
     void claim(Bytes key, ClientAddress client, Bytes user, bool is_generated) override;
     void release(Bytes key, ClientAddress client, std::optional<StoredWill> waiting) override;
     void store_will(Bytes key, ClientAddress client, StoredWill will) override;
-    void stop_waiting(Bytes key, ClientAddress client) override;
-    void withdraw(Bytes key, ClientAddress client) override;
-    void cancel_will(Bytes key) override;
-    void check_will(ClientAddress client) override;
+    void cancel_will(Bytes key, ClientAddress client) override;
     void check_group(Bytes key, ClientAddress client, Bytes filter) override;
     bool has_paused(Milliseconds since, Milliseconds now) const override;
-    bool is_cut_off() const override { return is_cut_off_; }
     std::optional<Bytes> mapped_vhost(ByteView parameter, ByteView name) const override;
     bool is_clustered() const override { return is_clustered_; }
 
@@ -65,6 +58,7 @@ private:
     };
 
     void run(std::function<void()> work);
+    void follow_service();
     void tick();
     void arm(Milliseconds time);
     void notify(const ClientAddress& client, Notice notice) const;
@@ -78,13 +72,14 @@ private:
     std::size_t group_searches_ = 0;
     OwnWills own_wills_{parts_};
     WillRights will_rights_{parts_};
-    DueWills due_wills_{parts_, own_wills_, will_rights_, registry_, hooks_.peers};
+    DueWills due_wills_{parts_, own_wills_, will_rights_, registry_};
     ExchangeWatch exchange_watch_{parts_, registry_};
+    /// ServiceParts::in_service is from the definitions up to this index.
+    std::uint64_t followed_index_ = 0;
     std::optional<Milliseconds> next_tick_;
     /// These are the monotonic times of the last tick, and of the first tick after the last pause.
     std::atomic<Milliseconds> last_tick_{Milliseconds::max()};
     std::atomic<Milliseconds> resumed_at_{Milliseconds::min()};
-    std::atomic<bool> is_cut_off_{false};
     /// It guards Mapping::vhosts.
     mutable std::mutex mutex_;
     Mapping by_port_;

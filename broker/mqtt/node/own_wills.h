@@ -1,8 +1,10 @@
 // OwnWills keeps the records of the wills of this node's connections in the session table.
 //
-// A record names the token of this process (core/definitions/service_list.h). Once that token is
-// gone, the table's leader publishes the will. If this process is still alive then, it ends the
-// connection, so that the client connects again and does not stay marked as offline.
+// Only the holder of a client ID's claim writes its record, and it keeps the claim until the table
+// has answered. A change that has failed is tried again later, but only on the very same record.
+//
+// A record names the token with which its node is in service (core/definitions/service_list.h).
+// Once that token is gone, so is the connection, and the table's leader publishes the will.
 #pragma once
 
 #include "broker/mqtt/mapping/names.h"
@@ -12,20 +14,25 @@
 
 namespace lvt::broker::mqtt {
 
+/// A record's stamp is the message clock at its CONNECT, followed by this many random bits.
+inline constexpr int kWillStampRandomBits = 20;
+
 class OwnWills {
 public:
+    using Done = std::function<void()>;
+
     explicit OwnWills(ServiceParts& parts);
 
-    // See Host for these four.
+    // See Host for these three.
     void store(const ClientName& name, const ClientAddress& client, StoredWill will);
-    void cancel(const ClientName& name);
-    void check(const ClientAddress& client);
-    void finish(const ClientAddress& client, std::optional<StoredWill> waiting);
+    void cancel(const ClientName& name, const ClientAddress& client);
+    /// Calls `done`, perhaps at once, when the table has answered the connection's writes.
+    void finish(const ClientAddress& client, std::optional<StoredWill> waiting, Done done);
 
-    /// Replaces the record with this epoch, or erases it if `value` is empty. It tries until the
-    /// record has changed.
-    void update(const ClientName& name, std::uint64_t epoch, const Bytes& value);
-    /// Returns true if the process that wrote the record has ended, or was lost to the cluster.
+    /// Replaces the record with this stamp, or erases it if `value` is empty. It tries until the
+    /// record has changed, and calls `done` after the first try.
+    void update(const ClientName& name, std::uint64_t stamp, const Bytes& value, Done done);
+    /// Returns true if the node that wrote the record has left service since.
     bool is_orphan(const StoredWill& will) const;
 
     void on_tick();
@@ -35,56 +42,29 @@ private:
     using ClientKey = std::tuple<LaneIndex, std::uint32_t, std::uint32_t>;
     struct Record {
         ClientName name;
-        ClientAddress client;
-        std::uint64_t epoch = 0;
-        /// It is 0 until the record is sent to the table.
-        std::uint64_t process = 0;
-        /// This table has confirmed the record.
-        storage::QueueUid table = {};
-        bool is_being_written = false;
-        bool is_retained = false;
-        /// Until this time, the connection is the newest one, whatever the epoch in the table says.
-        Milliseconds newest_until{0};
-        /// The check began at this time of the message clock. It is 0 before that.
-        std::uint64_t ended_ms = 0;
+        std::uint64_t stamp = 0;
     };
     struct Update {
         ClientName name;
-        std::uint64_t epoch = 0;
+        std::uint64_t stamp = 0;
         Bytes value;
-        /// The table may never have got the record.
-        bool creates = false;
     };
 
     static ClientKey key_of(const ClientAddress& client) {
         return {client.lane, client.session.slot, client.session.epoch};
     }
-    MessagePtr entry(ByteView client_id, std::uint64_t epoch, ByteView value, ShortView type = {});
-    /// `done` gets the epoch of the record, which is 0 if there is none. It gets nothing after a failure.
-    void read_epoch(const ClientName& name, std::function<void(std::optional<std::uint64_t>)> done);
-    void write(Record& record, StoredWill will);
-    void answer_store(const Record& record, Notice notice);
-    /// Writes the record again with a higher epoch, if the table has rejected it for its epoch.
-    void overtake(const Record& rejected);
-    void write_unstored();
+    MessagePtr entry(ByteView client_id, std::uint64_t stamp, ByteView value, ShortView type = {});
     void retry(const Update& one);
     std::uint64_t token_of(cluster::NodeId node) const;
-    void check_token();
-    void set_token(std::uint64_t token);
 
     ServiceParts& parts_;
+    /// A single broker has this token until its process ends.
+    const std::uint64_t own_token_;
     std::map<ClientKey, Record> records_;
-    /// In a cluster, it is 0 until the others know it.
-    std::uint64_t token_ = 0;
-    bool is_setting_token_ = false;
-    /// The table has not confirmed the wills of these records yet.
-    std::map<ClientKey, StoredWill> unstored_;
+    /// The erasures of these connections have no answer yet. The function is null before finish().
+    std::map<ClientKey, Done> cancels_;
     std::vector<Update> retries_;
-    std::uint64_t last_epoch_ = 0;
-    /// This many checks wait for the table.
-    std::size_t checks_ = 0;
-    /// The table of each virtual host has answered a read after this many changes of its leader.
-    std::map<Bytes, std::uint64_t> reading_leaders_;
+    std::uint64_t last_stamp_ = 0;
 };
 
 }  // namespace lvt::broker::mqtt

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "broker/core/core.h"
+#include "broker/core/definitions/service_list.h"
 #include "broker/mqtt/mqtt_config.h"
 #include "broker/mqtt/node/table_client.h"
 #include "broker/mqtt/session/host.h"
@@ -9,6 +10,7 @@
 namespace lvt::broker {
 struct Queue;
 struct QueueEntry;
+struct SessionState;
 }  // namespace lvt::broker
 
 namespace lvt::broker::mqtt {
@@ -20,6 +22,8 @@ struct ServiceParts {
     std::uint64_t message_ms() const {
         return static_cast<std::uint64_t>(core.message_time(now).count());
     }
+    /// Returns null if the core has ended the connection, and drops its commands.
+    const SessionState* live_session(const ClientAddress& client) const;
     /// Returns null if the virtual host has no table of sessions.
     const QueueEntry* session_table(ByteView vhost) const;
     /// Returns that table if this node surely leads it, and has applied all of its writes.
@@ -36,6 +40,7 @@ struct ServiceParts {
     /// The function gets the outcome in a later turn.
     std::function<void(ChangeDefinitions, std::function<void(bool)>)> change = nullptr;
     Time now = {};
+    ServiceList in_service = {};
 };
 
 }  // namespace lvt::broker::mqtt

@@ -18,16 +18,11 @@ bool refuses_will(const AccessAnswer& answer) {
 
 StoredWill WillRights::on_connect(
     const ClientName& name, const ClientAddress& client, StoredWill will) {
-    const auto& slots = parts_.core.sessions()[client.lane];
-    const SessionState* session =
-        client.session.slot < slots.size() ? slots[client.session.slot].get() : nullptr;
-    if (session && session->id != client.session) session = nullptr;
+    const SessionState& session = *parts_.live_session(client);
     // A decider may be one that reads the broker's own permissions, and a token has none.
-    const bool has_token = session && session->rights && !session->decider;
-    will.follows_permissions =
-        (session && !session->rights) || (!has_token && has_permissions(name, will));
-    connected_.emplace(
-        name.key(), Author{client, will.follows_permissions, session ? session->decider : nullptr});
+    const bool has_token = session.rights && !session.decider;
+    will.follows_permissions = !session.rights || (!has_token && has_permissions(name, will));
+    connected_.emplace(name.key(), Author{client, will.follows_permissions, session.decider});
     return will;
 }
 

@@ -15,7 +15,7 @@ class WillRights {
 public:
     explicit WillRights(ServiceParts& parts) : parts_(parts) {}
 
-    /// Returns the will with StoredWill::follows_permissions set.
+    /// Returns the will with StoredWill::follows_permissions set. Requires a live session.
     StoredWill on_connect(const ClientName& name, const ClientAddress& client, StoredWill will);
     /// Does the same for the will of that connection, if it is to wait in its record.
     std::optional<StoredWill> on_end(

@@ -28,7 +28,6 @@ MessagePtr Context::entry(ByteView key, ByteView value) const {
     const Bytes owner = session_queue_name(client_id, 1);
     amqp::PropertiesBuilder builder;
     builder.set_text(amqp::property::kReplyTo, ShortView::asserted(owner));
-    if (epoch != 0) builder.set_timestamp(epoch);
     const Bytes properties = builder.build();
     return MessageBuilder::build(
         pool, {kSessionTable, ShortView::asserted(key), properties, value.size()}, value);
@@ -36,8 +35,7 @@ MessagePtr Context::entry(ByteView key, ByteView value) const {
 
 void Context::store(ByteView key, ByteView value, std::function<void()> done) {
     link.store(entry(key, value), [this, done = std::move(done)](bool is_durable) {
-        if (!is_durable)
-            return fail(Reason::quota_exceeded, "the session cannot be stored, or is taken over");
+        if (!is_durable) return fail(Reason::quota_exceeded, "the session cannot be stored");
         if (done) done();
     });
 }

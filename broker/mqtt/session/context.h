@@ -35,9 +35,6 @@ struct Context : SocketContext {
     Version version = Version::v3_1_1;
     /// The session has durable queues, and entries in the session table.
     bool is_stored = false;
-    /// The table rejects this connection's writes once a connection with a later epoch has the
-    /// session. It is 0 outside a cluster, where no older connection remains.
-    std::uint64_t epoch = 0;
     /// The session's record has this salt for its first PacketIdentities. It is 0 outside a cluster.
     std::uint64_t first_salt = 0;
     /// A packet waits for the core, and the following input waits for that packet.

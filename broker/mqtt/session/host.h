@@ -26,12 +26,6 @@ enum class Notice : std::uint8_t {
     evicted,
     will_stored,
     will_not_stored,
-    /// No newer connection has the client ID, so the session publishes its will.
-    will_confirmed,
-    /// The session must leave its will to the stored record.
-    will_in_doubt,
-    /// The cluster has given this node up for a while, and may have published the will.
-    node_was_lost,
     exchange_recreated,
     group_is_kept,
     /// No persistent session is a member of the shared subscription.
@@ -51,21 +45,13 @@ public:
     virtual void release(Bytes key, ClientAddress client, std::optional<StoredWill> waiting) = 0;
     /// Replaces the will of an earlier connection. The answer is `will_stored` or `will_not_stored`.
     virtual void store_will(Bytes key, ClientAddress client, StoredWill will) = 0;
-    /// The connection goes on although some nodes may not have answered its claim.
-    virtual void stop_waiting(Bytes key, ClientAddress client) = 0;
-    /// The connection ends before it was accepted, so the will of an earlier one need not wait.
-    virtual void withdraw(Bytes key, ClientAddress client) = 0;
     /// Erases the will of an earlier connection, if there is one.
-    virtual void cancel_will(Bytes key) = 0;
-    /// The answer is `will_confirmed` or `will_in_doubt`.
-    virtual void check_will(ClientAddress client) = 0;
+    virtual void cancel_will(Bytes key, ClientAddress client) = 0;
     /// The answer is `group_is_kept` or `group_is_abandoned`.
     virtual void check_group(Bytes key, ClientAddress client, Bytes filter) = 0;
-    /// Returns true if the process has stood still for so long that other nodes may have admitted
-    /// a client without its answer. Both times are monotonic.
+    /// Returns true if the process has stood still for so long that a client may have turned to
+    /// another node. Both times are monotonic.
     virtual bool has_paused(Milliseconds since, Milliseconds now) const = 0;
-    /// Returns true if the node lacks a majority, which will publish the stored wills of its clients.
-    virtual bool is_cut_off() const { return false; }
     /// Looks a name up in a global parameter that maps names to virtual hosts.
     virtual std::optional<Bytes> mapped_vhost(ByteView parameter, ByteView name) const = 0;
     virtual bool is_clustered() const = 0;

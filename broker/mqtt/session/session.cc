@@ -19,8 +19,8 @@ constexpr std::size_t kLookAheadBytesMax = std::size_t{1024} * 1024;
 constexpr Milliseconds kSearchInterval{1'000};
 /// The core may send no more confirms after it has ended the session, and a stop is waiting.
 constexpr Milliseconds kDismissalTimeout{1'000};
-/// This suffices to handle the input that has waited, while the next connection still waits.
-constexpr Milliseconds kEvictionDelay = kClaimTimeout / 2;
+/// This suffices to handle the input that has waited. The next connection waits meanwhile.
+constexpr Milliseconds kEvictionDelay{1'500};
 /// An evicted connection has no more input in its socket if nothing happens for this long.
 constexpr Milliseconds kEvictionSilence{200};
 
@@ -34,7 +34,6 @@ Session::Session(SessionParts parts, const MqttConfig& config, Host& host)
 void Session::take_input(ByteView input) {
     last_received_ = context_.now.monotonic;
     if (state_ > State::running) return;
-    verify_after_pause();
     if (input_.empty()) {
         input_ = read_packets(input);
     } else {
@@ -63,18 +62,6 @@ void Session::scan_for_disconnect() {
         has_waiting_disconnect_ = header->type == PacketType::disconnect;
         scanned_bytes_ += header->packet_size();
     }
-}
-
-void Session::verify_after_pause() {
-    const Milliseconds now = context_.now.monotonic;
-    if (context_.epoch == 0 || state_ != State::running || context_.is_busy ||
-        !context_.host.has_paused(verified_at_, now))
-        return;
-    context_.is_busy = true;
-    queues_.verify_epoch([this, now] {
-        verified_at_ = now;
-        context_.is_busy = false;
-    });
 }
 
 std::size_t Session::packet_bytes_max() const {
@@ -233,14 +220,16 @@ void Session::on_notice(Notice notice) {
         case Notice::table_unavailable:
             return context_.fail(Reason::server_unavailable, "the stored session cannot be read");
         case Notice::admitted:
-            if (state_ == State::claiming) continue_claim();
+            if (state_ == State::claiming && std::exchange(handshake_->awaits_admission, false))
+                continue_claim();
             return;
         case Notice::evicted:
             if (!evicted_at_) evicted_at_ = context_.now.monotonic;
             // The input that has waited is still handled, and may end with a DISCONNECT.
             if (state_ == State::running && queues_.stop_ending_groups()) return;
-            if (!holds_input()) return evict();
-            return accept_before_end();
+            if (state_ == State::storing_will) return accept();
+            if (state_ != State::running || !context_.is_busy) evict();
+            return;
         case Notice::will_stored:
         case Notice::will_not_stored:
             if (!will_) return;
@@ -252,16 +241,6 @@ void Session::on_notice(Notice notice) {
             return context_.fail(
                 Reason::server_unavailable,
                 "the will cannot be stored: memory or disk is full, or the cluster is unavailable");
-        case Notice::will_confirmed:
-            will_check_ = WillCheck::confirmed;
-            return;
-        case Notice::will_in_doubt:
-            will_check_ = WillCheck::in_doubt;
-            return;
-        case Notice::node_was_lost:
-            return context_.fail(
-                Reason::unspecified_error,
-                "the cluster had lost this node, so the will is published");
         case Notice::exchange_recreated:
             needs_rebinding_ = true;
             return;
@@ -270,15 +249,6 @@ void Session::on_notice(Notice notice) {
             if (state_ == State::running) queues_.on_group(notice == Notice::group_is_abandoned);
             return;
     }
-}
-
-bool Session::holds_input() const {
-    const bool waits =
-        state_ == State::storing_will || (state_ == State::running && context_.is_busy);
-    // A change of subscriptions, or input from before a pause, could reach the next connection's
-    // session.
-    return waits && !queues_.is_changing() &&
-           !context_.host.has_paused(verified_at_, context_.now.monotonic);
 }
 
 void Session::evict() {
@@ -378,6 +348,8 @@ constexpr Milliseconds kSlowStart{200};
 constexpr Milliseconds kBacklogTime{10'000};
 /// This suffices to read a socket to its end, if the client has closed it.
 constexpr Milliseconds kEndOfSocketWait{200};
+/// A claim takes longer than this only if a node hangs, and its client may then give up.
+constexpr Milliseconds kSlowClaim{2'000};
 constexpr Milliseconds kLockedQueueRetry{200};
 /// The connection of another user may just be ending, so a claim is tried this often.
 constexpr int kForeignClaimsMax = 5;
@@ -562,17 +534,16 @@ void Session::continue_claim() {
         return context_.host.check_user(std::move(key), context_.address(), user);
     context_.claimed_key = key;
     context_.host.claim(std::move(key), context_.address(), user, handshake_->has_generated_id);
-    if (context_.host.is_clustered()) wait_at_most(kClaimTimeout);
+    handshake_->awaits_admission = true;
+    wait_at_most(kSlowClaim);
 }
 
 void Session::on_foreign_client_id() {
     if (state_ != State::claiming || ++handshake_->refusals == kForeignClaimsMax)
         return context_.fail(Reason::not_authorized, Bytes(kForeignClientId));
-    if (!context_.claimed_key.empty()) {
-        context_.host.withdraw(context_.claimed_key, context_.address());
+    if (!context_.claimed_key.empty())
         context_.host.release(std::exchange(context_.claimed_key, {}), context_.address(), {});
-    }
-    handshake_->may_claim = false;
+    handshake_->may_claim = handshake_->awaits_admission = false;
     wait_at_most(kLockedQueueRetry);
 }
 
@@ -590,11 +561,10 @@ void Session::wait_at_most(Milliseconds time) {
 
 void Session::on_handshake_timer() {
     if (state_ == State::claiming && context_.deadline != handshake_->deadline) {
-        // A client may give up while its node is cut off. One that has sent packets wants them handled.
+        // The client may give up by now. One that has sent packets wants them handled.
         handshake_->listens_for_end |= input_.empty();
-        continue_claim();
-        if (state_ != State::claiming && !context_.failure)
-            context_.host.stop_waiting(context_.claimed_key, context_.address());
+        context_.deadline = handshake_->deadline;
+        if (!handshake_->awaits_admission) continue_claim();
         return;
     }
     if (state_ == State::storing_will && !std::exchange(handshake_->is_slow, true))
@@ -611,7 +581,6 @@ void Session::on_handshake_timer() {
 void Session::open() {
     state_ = State::opening;
     context_.deadline = handshake_->deadline;
-    verified_at_ = context_.now.monotonic;
     // A generated client ID has no earlier session.
     const auto start = handshake_->has_generated_id ? SessionQueues::Start::first
                        : handshake_->clean_start    ? SessionQueues::Start::clean
@@ -629,7 +598,8 @@ void Session::open() {
 void Session::store_will() {
     const auto go_on = [this](bool stores) {
         if (!stores) {
-            if (!handshake_->has_generated_id) context_.host.cancel_will(context_.claimed_key);
+            if (!handshake_->has_generated_id)
+                context_.host.cancel_will(context_.claimed_key, context_.address());
             return accept();
         }
         state_ = State::storing_will;
@@ -669,8 +639,6 @@ namespace {
 
 constexpr Milliseconds kOversizeLinger{1'000};
 constexpr Milliseconds kDrainTimeout{10'000};
-/// After this time, the next connection may stop waiting before a change of the queues ends.
-constexpr Milliseconds kOvertakenAfter = kClaimTimeout - Milliseconds{500};
 
 }  // namespace
 
@@ -721,15 +689,6 @@ void Session::end(Milliseconds linger) {
     // The inbox sends nothing after a failure, and nothing may follow a DISCONNECT.
     context_.fail(Reason::success, {});
     const Milliseconds now = context_.now.monotonic;
-    // A stopping node does not wait for the others, unless it has a reason to doubt.
-    const bool is_stopping = context_.failure->reason == Reason::server_shutting_down &&
-                             !context_.host.has_paused(verified_at_, now);
-    if (will_ && context_.host.is_clustered() && !is_stopping) {
-        will_check_ = WillCheck::awaited;
-        context_.host.check_will(context_.address());
-    } else if (will_ && context_.host.is_cut_off()) {
-        will_check_ = WillCheck::in_doubt;
-    }
     state_ = State::draining;
     next_search_.reset();
     context_.deadline = now + kDrainTimeout;
@@ -740,8 +699,7 @@ void Session::end(Milliseconds linger) {
 }
 
 bool Session::awaits_answers() const {
-    if (will_check_ == WillCheck::awaited || (will_ && will_->awaits_record())) return true;
-    return inbox_.has_unrecorded_publishes();
+    return (will_ && will_->awaits_record()) || inbox_.has_unrecorded_publishes();
 }
 
 void Session::close_in_core() {
@@ -753,24 +711,18 @@ void Session::close_in_core() {
     context_.link.begin_close();
     if (will_) {
         will_->limit_delay(queues_.expiry_s());
-        will_->is_published = will_check_ == WillCheck::confirmed && will_->publish(inbox_);
+        will_->is_published = will_->publish(inbox_);
     }
-    // The queues may belong to a newer connection by now.
-    const Milliseconds now = context_.now.monotonic;
-    const bool is_overtaken = evicted_at_ && now > *evicted_at_ + kOvertakenAfter;
-    if (!is_overtaken && !context_.host.has_paused(verified_at_, now)) queues_.close();
+    queues_.close();
     if (will_) will_->check_again(context_);
     context_.core.close(outbox_.close());
 }
 
 void Session::on_closed_in_core(const SessionClosed& closed) {
-    // The record stays for the table's leader if the publish was dropped, or has had no majority.
-    const bool has_failed =
-        closed.denial &&
-        (ByteView(closed.denial) == SessionClosed::kWillDropped || context_.host.is_cut_off());
+    // The record stays for the table's leader if the publish has failed.
+    const bool has_failed = closed.denial && ByteView(closed.denial) == SessionClosed::kWillDropped;
     if (will_ && will_->is_published && !has_failed) will_.reset();
     if (context_.claimed_key.empty()) return;
-    if (handshake_) context_.host.withdraw(context_.claimed_key, context_.address());
     context_.host.release(
         std::exchange(context_.claimed_key, {}),
         context_.address(),

@@ -6,9 +6,6 @@
 
 namespace lvt::broker::mqtt {
 
-/// After this time, a connection stops waiting for a node that does not answer its claim.
-inline constexpr Milliseconds kClaimTimeout{3'000};
-
 class Session final : public SocketSession {
 public:
     /// `config` and `host` must outlive the session.
@@ -30,7 +27,7 @@ private:
         opening,
         storing_will,
         running,
-        /// The connection has ended, but the stored session or the will depends on an answer.
+        /// The connection has ended, but the stored session or its will depends on an answer.
         draining,
         ended,
     };
@@ -50,6 +47,7 @@ private:
         bool clean_start = false;
         bool has_generated_id = false;
         bool may_claim = false;
+        bool awaits_admission = false;
         /// The client ID has belonged to another user this often.
         int refusals = 0;
         std::uint32_t requested_expiry_s = 0;
@@ -110,13 +108,9 @@ private:
     void apply(const ConsumerCancelled& cancelled);
     void apply(const Throttle& throttle);
     void on_notice(Notice notice);
-    /// Returns true if the input waits for a step of the broker that an eviction may await.
-    bool holds_input() const;
     void evict();
     template <class Effect>
     void apply(const Effect& /*effect*/) {}
-    /// Makes a persistent session wait until it knows that no newer connection has taken over.
-    void verify_after_pause();
     void check_keep_alive();
 
     // The end of a connection, and its will.
@@ -159,13 +153,8 @@ private:
     bool is_bridge_ = false;
     bool is_throttled_ = false;
     bool needs_rebinding_ = false;
-    /// What is known at the end of the connection about its right to publish the will.
-    enum class WillCheck : std::uint8_t { confirmed, awaited, in_doubt };
-    WillCheck will_check_ = WillCheck::confirmed;
     std::uint16_t keep_alive_s_ = 0;
     Milliseconds last_received_{0};
-    /// No newer connection had the client ID at this monotonic time.
-    Milliseconds verified_at_{0};
     /// Since this monotonic time, another connection waits for the client ID.
     std::optional<Milliseconds> evicted_at_;
     /// At this monotonic time the session looks for earlier deliveries that will not come again.

@@ -389,8 +389,7 @@ void SessionQueues::open(Start start, Opened done) {
 }
 
 void SessionQueues::on_entry(const Message& entry) {
-    if (!entry.body().empty())
-        return opening_->stored.add(entry.routing_key(), entry.properties(), entry.body());
+    if (!entry.body().empty()) return opening_->stored.add(entry.routing_key(), entry.body());
     opening_->is_reading = false;
     end_table_read(context_, [this] {
         const Bytes& id = context_.client_id;
@@ -444,22 +443,18 @@ void SessionQueues::create() {
         const Bytes queue = session_queue_name(context_.client_id, 1);
         outbox_.consume(kQos1Slot, queue, [this](const amqp::AmqpError* refused) {
             if (stops_opening(refused)) return;
-            prepare_record();
-            verify_epoch([this] { finish_opening(); });
+            complete_record([this] { finish_opening(); });
         });
     });
 }
 
-void SessionQueues::prepare_record() {
-    if (!context_.host.is_clustered()) return;
+void SessionQueues::complete_record(std::function<void()> done) {
     const StoredSession& stored = opening_->stored;
-    // The clock keeps the epoch rising when a clean start has erased the record.
-    const auto now_ms = static_cast<std::uint64_t>(context_.now.wall.count());
-    context_.epoch = std::max(stored.epoch + 1, now_ms);
-    context_.first_salt = stored.first_salt != 0 ? stored.first_salt : context_.random.next() | 1;
-}
-
-void SessionQueues::verify_epoch(std::function<void()> done) {
+    if (context_.host.is_clustered())
+        context_.first_salt =
+            stored.first_salt != 0 ? stored.first_salt : context_.random.next() | 1;
+    const bool has_new_salt = context_.first_salt != 0 && stored.first_salt == 0;
+    if (stored.exists && !stored.user.empty() && !has_new_salt) return done();
     context_.store(
         kSessionRecordKey,
         StoredSession::record_value(context_.first_salt, context_.core.user()),
@@ -496,13 +491,7 @@ void SessionQueues::resume() {
         const Bytes queue = session_queue_name(context_.client_id, 1);
         outbox_.consume(kQos1Slot, queue, [this](const amqp::AmqpError* refused) {
             if (stops_opening(refused)) return;
-            prepare_record();
-            // A new salt must be durable before a publish uses it, and so must a new user.
-            const StoredSession& stored = opening_->stored;
-            if (stored.user.empty() || (context_.epoch != 0 && stored.first_salt == 0))
-                return verify_epoch([this] { restore_next(); });
-            if (context_.epoch != 0) verify_epoch(nullptr);
-            restore_next();
+            complete_record([this] { restore_next(); });
         });
     });
 }

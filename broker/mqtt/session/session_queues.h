@@ -24,7 +24,6 @@ public:
 
     void subscribe(const SubscribePacket& packet);
     void unsubscribe(const UnsubscribePacket& packet);
-    bool is_changing() const { return change_ != nullptr; }
     /// Takes the answer to Host::check_group().
     void on_group(bool is_abandoned);
     /// Answers an UNSUBSCRIBE that only waits for the end of its groups, and returns false if there
@@ -35,8 +34,6 @@ public:
     void rebind();
     /// Lets the outbox complete earlier deliveries if the queue has nothing more for it.
     void find_missing_deliveries();
-    /// Writes the session's record again, which ends the connection if a newer one has the session.
-    void verify_epoch(std::function<void()> done);
 
     std::uint32_t expiry_s() const { return expiry_s_; }
     /// Sets the expiry, up to the configured maximum. open() and close() apply it.
@@ -88,8 +85,8 @@ private:
     void bind_change_in_batches();
 
     // The beginning and the end of a session.
-    /// Chooses the epoch and the salt that the session's record has in a cluster.
-    void prepare_record();
+    /// Writes the session's record, unless it already has its user and, in a cluster, its salt.
+    void complete_record(std::function<void()> done);
     /// Deletes the queues in turn, and ignores missing permissions.
     void remove_queues(std::vector<Bytes> names, std::function<void()> done);
     void create();

@@ -3,7 +3,6 @@
 #include "broker/core/api/tables.h"
 #include "broker/mqtt/codec.h"
 #include "broker/mqtt/mapping/names.h"
-#include "protocol/amqp/properties.h"
 #include "protocol/base/byte_writer.h"
 #include "protocol/base/parse_number.h"
 
@@ -77,12 +76,11 @@ const Bytes& StoredSession::as_written(const StoredSubscription& one) const {
     return found == spellings.end() ? one.filter : found->second;
 }
 
-void StoredSession::add(ByteView key, ByteView properties, ByteView value) {
+void StoredSession::add(ByteView key, ByteView value) {
     if (!value.starts_with(kMarker)) return;
     ByteReader in(value.substr(kMarker.size()));
     if (key == kSessionRecordKey) {
         exists = true;
-        epoch = amqp::Properties(properties).timestamp().value_or(0);
         first_salt = in.rest().empty() ? 0 : in.u64();
         user = in.rest();
     } else if (key == kIdentitiesKey) {

@@ -64,7 +64,7 @@ struct StoredSession {
     static Bytes encode(std::span<const StoredRead> reads);
 
     /// Adds an entry, or ignores it if it is invalid or has an unknown version.
-    void add(ByteView key, ByteView properties, ByteView value);
+    void add(ByteView key, ByteView value);
     /// Returns the filter with the dots that its spelling entry has, if there is one.
     const Bytes& as_written(const StoredSubscription& one) const;
     /// A session of an earlier version has no user until its client resumes it.
@@ -72,8 +72,6 @@ struct StoredSession {
 
     bool exists = false;
     Bytes user;
-    /// The last connection had this epoch. It is 0 outside a cluster.
-    std::uint64_t epoch = 0;
     /// It is 0 if a single node or version 0.4.0 has written the record.
     std::uint64_t first_salt = 0;
     /// The key is spelling_key().

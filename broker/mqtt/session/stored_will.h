@@ -22,7 +22,7 @@ struct StoredWill {
     std::uint8_t qos = 0;
     bool retain = false;
     std::uint32_t delay_s = 0;
-    /// The connection is at this node, whose process has this token.
+    /// The connection is at this node, which is in service with this token.
     std::uint64_t node = 0;
     std::uint64_t process = 0;
     /// Once the connection has ended, the will is due at this time of the message clock.

@@ -5,6 +5,7 @@
 #include "protocol/base/byte_writer.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace lvt::broker {
 
@@ -15,6 +16,7 @@ using cluster::LastingStream;
 using cluster::NodeId;
 
 constexpr std::uint8_t kVersion = 2;
+constexpr const char* kStaleLink = "the link is silent or slow";
 
 }  // namespace
 
@@ -47,11 +49,17 @@ struct PeerStreams::Greeting {
 };
 
 PeerStreams::PeerStreams(
-    NodeId self, std::uint64_t starts, Links& transport, Hooks hooks, LogSink& log)
-    : self_(self), starts_(starts), transport_(transport), hooks_(std::move(hooks)), log_(log) {}
+    NodeId self, std::uint64_t starts, Links& transport, Hooks hooks, const Clock& clock,
+    LogSink& log)
+    : self_(self),
+      starts_(starts),
+      transport_(transport),
+      hooks_(std::move(hooks)),
+      clock_(clock),
+      log_(log) {}
 
-void PeerStreams::look(std::uint64_t now_ms, const std::vector<cluster::Peer>& peers) {
-    next_look_ms_ = now_ms + kLookIntervalMs;
+void PeerStreams::look(const std::vector<cluster::Peer>& peers) {
+    next_look_ms_ = now_ms() + kLookIntervalMs;
     std::map<NodeId, cluster::Peer> known;
     for (const cluster::Peer& peer : peers) {
         if (peer.id == self_) continue;
@@ -59,42 +67,63 @@ void PeerStreams::look(std::uint64_t now_ms, const std::vector<cluster::Peer>& p
         if (before == peers_.end() || before->second.name != peer.name)
             hooks_.on_name(peer.id, peer.name);
         known[peer.id] = peer;
+        ++unreached_looks_[peer.id];
     }
     peers_ = std::move(known);
+    std::erase_if(
+        unreached_looks_, [this](const auto& one) { return !peers_.contains(one.first); });
     look_at_links();
     look_at_streams();
     for (const auto& [id, peer] : peers_) {
-        if (id > self_ && link_to(id) == 0) links_[transport_.open(peer.host, peer.port)].peer = id;
+        if (id > self_ && link_to(id) == 0)
+            links_[transport_.open(peer.host, peer.port)] = {.peer = id, .echo_ms = now_ms()};
     }
 }
 
-void PeerStreams::probe(std::uint64_t now_ms) {
-    if (now_ms < next_probe_ms_) return;
+std::vector<NodeId> PeerStreams::unreached_for(std::uint64_t ms) const {
+    std::vector<NodeId> out;
+    for (const auto& [id, looks] : unreached_looks_)
+        if (looks * kLookIntervalMs >= ms) out.push_back(id);
+    return out;
+}
+
+void PeerStreams::set_lease(Milliseconds until) {
+    if (std::exchange(lease_until_, until) > clock_.now().monotonic) return;
+    for (const auto& [id, peer] : peers_) write_all(id);
+}
+
+void PeerStreams::probe() {
+    if (now_ms() < next_probe_ms_) return;
     next_probe_ms_ = ~std::uint64_t{0};
     for (auto& [id, stream] : streams_) {
         const auto peer = peers_.find(id);
         if (stream.batches.linked() || stream.probes == kProbesMax || peer == peers_.end())
             continue;
-        next_probe_ms_ = std::min(next_probe_ms_, now_ms + (std::uint64_t{2} << stream.probes++));
+        next_probe_ms_ = std::min(next_probe_ms_, now_ms() + (std::uint64_t{2} << stream.probes++));
         probes_[transport_.open(peer->second.host, peer->second.port)] = id;
     }
 }
 
 void PeerStreams::look_at_links() {
-    std::vector<std::uint64_t> silent;
-    for (auto& [number, link] : links_)
-        if (++link.silent_looks > kSilentLooksMax) silent.push_back(number);
-    for (const std::uint64_t link : silent) transport_.drop(link, "the link is silent");
-    std::vector<NodeId> due;
-    for (auto& [id, stream] : streams_) {
-        if (!stream.batches.linked()) continue;
-        if (++links_.at(stream.link).unsaid_looks < kLooksToSignOfLife &&
-            stream.batches.acknowledged())
-            continue;
-        stream.batches.acknowledge();
-        due.push_back(id);
-    }
-    for (const NodeId id : due) write_all(id);
+    std::vector<std::uint64_t> stale;
+    for (const auto& [number, link] : links_)
+        if (is_stale(link)) stale.push_back(number);
+    for (const std::uint64_t link : stale) transport_.drop(link, kStaleLink);
+    for (const auto& [id, peer] : peers_) acknowledge(id);
+}
+
+void PeerStreams::acknowledge(NodeId id) {
+    const auto at = streams_.find(id);
+    if (at == streams_.end()) return;
+    at->second.batches.acknowledge(now_ms());
+    write_all(id);
+}
+
+void PeerStreams::on_echo(Link& link, std::uint64_t echo_ms) {
+    // The first acknowledgement follows this node's greeting, which is as good as an echo.
+    const bool is_first = !std::exchange(link.has_acknowledged, true);
+    if (is_first || echo_ms > link.echo_ms) unreached_looks_[link.peer] = 0;
+    link.echo_ms = std::max(link.echo_ms, echo_ms);
 }
 
 void PeerStreams::look_at_streams() {
@@ -120,6 +149,7 @@ std::string PeerStreams::name_of(NodeId id) const {
 }
 
 void PeerStreams::greet(std::uint64_t link, std::uint64_t called, std::uint64_t held) {
+    links_.at(link).echo_ms = now_ms();
     Greeting greeting{self_, starts_, called, held, 0};
     if (held != 0) greeting.received = streams_.at(links_.at(link).peer).batches.received();
     transport_.write(link, FrameType::stream, greeting.encode(), {});
@@ -176,7 +206,7 @@ void PeerStreams::on_refused(const std::string& host, std::uint16_t port) {
 void PeerStreams::on_frame(std::uint64_t link, Bytes payload) {
     const auto found = links_.find(link);
     if (found == links_.end() || !found->second.greeted) return take_greeting(link, payload);
-    found->second.silent_looks = 0;
+    if (is_stale(found->second)) return transport_.drop(link, kStaleLink);
     const NodeId id = found->second.peer;
     const auto at = streams_.find(id);
     if (at == streams_.end() || at->second.link != link) return;
@@ -187,6 +217,7 @@ void PeerStreams::on_frame(std::uint64_t link, Bytes payload) {
         if (hooks_.on_farewell) hooks_.on_farewell(id);
         return;
     }
+    if (arrival->echo_ms) on_echo(found->second, *arrival->echo_ms);
     if (arrival->batch) hooks_.on_batch(id, at->second.number, std::move(*arrival->batch));
     write_all(id);
 }
@@ -223,6 +254,7 @@ void PeerStreams::take_greeting(std::uint64_t link, ByteView payload) {
         this->go_on(link, *greeting);
     else
         begin(link, *greeting);
+    acknowledge(id);
 }
 
 void PeerStreams::begin(std::uint64_t link, const Greeting& greeting) {
@@ -244,19 +276,17 @@ void PeerStreams::go_on(std::uint64_t link, const Greeting& greeting) {
     const Result<void> resumed = stream.batches.resume(greeting.received);
     if (resumed.has_error()) return end(greeting.id, stream.number, resumed.error().message);
     log_.log(LogLevel::info, "cluster: the stream to {} has resumed", name_of(greeting.id));
-    write_all(greeting.id);
 }
 
 void PeerStreams::write_all(NodeId id) {
+    const bool has_lease = clock_.now().monotonic < lease_until_;
     while (true) {
         const auto at = streams_.find(id);
         if (at == streams_.end() || transport_.is_backed_up(at->second.link)) return;
-        const std::optional<LastingStream::Frame> frame = at->second.batches.next_frame();
+        const std::optional<LastingStream::Frame> frame = at->second.batches.next_frame(has_lease);
         if (!frame) return;
-        const std::uint64_t link = at->second.link;
-        links_.at(link).unsaid_looks = 0;
         // It may end with that.
-        transport_.write(link, FrameType::stream, frame->head, frame->rest);
+        transport_.write(at->second.link, FrameType::stream, frame->head, frame->rest);
     }
 }
 

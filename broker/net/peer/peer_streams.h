@@ -1,11 +1,15 @@
 // PeerStreams: the streams of batches between this node's core and those of its peers, each over a link of its own that the node with the lower id
 // dials (docs/internals/node-protocol.md). A stream outlives its link where another one to the same process comes soon (LastingStream); else it ends, and what
 // was on its way may be lost.
+//
+// No batch arrives long after its sender's lease has ended. A node sends batches only under a
+// lease, and drops a link whose peer has not echoed a recent reading of the node's clock.
 #pragma once
 
 #include "broker/net/peer/links.h"
 #include "cluster/node/peer.h"
 #include "cluster/transport/lasting_stream.h"
+#include "protocol/base/clock.h"
 #include "protocol/base/log_sink.h"
 
 #include <functional>
@@ -18,13 +22,11 @@ class PeerStreams {
 public:
     /// Between two looks.
     static constexpr std::uint64_t kLookIntervalMs = 250;
+    /// A link is dropped when its latest echo is this old. That is sooner than a sender without a
+    /// lease reports a failure, and than its clients give the receiver up (cluster::kAwaitedMs).
+    static constexpr std::uint64_t kEchoAgeMaxMs = 4000;
     // In looks, not by the clock: where this node itself was held up, nobody else is to blame.
 
-    /// After so many something is said, whether there is anything to say or not.
-    static constexpr unsigned kLooksToSignOfLife = 8;
-    /// A link on which nothing comes for 5 s is dropped. What is stuck in it therefore cannot
-    /// arrive after its sender has left service and reported the failure.
-    static constexpr unsigned kSilentLooksMax = 20;
     /// A stream waits 10 s for its next link: time for two dials that are not answered.
     static constexpr unsigned kUnlinkedLooksMax = 40;
     /// 2, 4, 8 ms and so on after a link has gone: a process that is killed closes its links before the port where it listens, or after.
@@ -45,20 +47,25 @@ public:
         std::function<void(cluster::NodeId peer)> on_farewell = {};
     };
 
-    /// `starts`: of this node. `transport` and `log` must outlive it.
+    /// `starts`: of this node. `transport`, `clock` and `log` must outlive it.
     PeerStreams(
-        cluster::NodeId self, std::uint64_t starts, Links& transport, Hooks hooks, LogSink& log);
+        cluster::NodeId self, std::uint64_t starts, Links& transport, Hooks hooks,
+        const Clock& clock, LogSink& log);
 
     /// Dials what is to be dialled and has no link, and ends what has had none for too long. `peers`: the other members. Until the first call
     /// others are refused.
-    void look(std::uint64_t now_ms, const std::vector<cluster::Peer>& peers);
+    void look(const std::vector<cluster::Peer>& peers);
     /// Whose link is gone may be gone itself. Then nobody listens at its address, and that is known at once.
-    void probe(std::uint64_t now_ms);
+    void probe();
     /// When it wants to look, or to probe, again.
     std::uint64_t deadline_ms() const { return std::min(next_look_ms_, next_probe_ms_); }
 
     /// There is a stream to it.
     bool reaches(cluster::NodeId peer) const { return streams_.contains(peer); }
+    /// Returns the members that have echoed no new reading of this node's clock for so long.
+    std::vector<cluster::NodeId> unreached_for(std::uint64_t ms) const;
+    /// Batches are sent until this monotonic time. Before the first call there is no limit.
+    void set_lease(Milliseconds until);
 
     /// False: it was not dialled here.
     bool on_open(std::uint64_t link);
@@ -93,11 +100,18 @@ private:
         cluster::NodeId peer;
         /// The other side has said who it is.
         bool greeted = false;
-        unsigned silent_looks = 0;
-        unsigned unsaid_looks = 0;
+        /// The other side has sent all further frames after this time of this node's clock.
+        std::uint64_t echo_ms = 0;
+        bool has_acknowledged = false;
     };
     struct Greeting;
 
+    std::uint64_t now_ms() const {
+        return static_cast<std::uint64_t>(clock_.now().monotonic.count());
+    }
+    bool is_stale(const Link& link) const { return now_ms() > link.echo_ms + kEchoAgeMaxMs; }
+    void on_echo(Link& link, std::uint64_t echo_ms);
+    void acknowledge(cluster::NodeId id);
     std::string name_of(cluster::NodeId id) const;
     std::uint64_t link_to(cluster::NodeId id) const;
     void look_at_links();
@@ -114,11 +128,14 @@ private:
     const std::uint64_t starts_;
     Links& transport_;
     Hooks hooks_;
+    const Clock& clock_;
     LogSink& log_;
+    Milliseconds lease_until_ = Milliseconds::max();
     std::uint64_t last_number_ = 0;
     std::uint64_t next_look_ms_ = ~std::uint64_t{0};
     std::uint64_t next_probe_ms_ = ~std::uint64_t{0};
     std::map<cluster::NodeId, cluster::Peer> peers_;
+    std::map<cluster::NodeId, std::uint64_t> unreached_looks_;
     std::map<cluster::NodeId, Stream> streams_;
     /// At most one to each peer; those that others dialled come with their first frame.
     std::map<std::uint64_t, Link> links_;

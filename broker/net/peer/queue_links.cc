@@ -26,7 +26,7 @@ QueueLinks::QueueLinks(
            std::bind_front(&QueueLinks::on_open, this),
            std::bind_front(&QueueLinks::on_closed, this),
            [this](std::uint64_t link) { streams_.on_drained(link); }}),
-      streams_(self.id, self.starts, links_, hooks_.streams, log),
+      streams_(self.id, self.starts, links_, hooks_.streams, clock, log),
       shards_(self.id, links_),
       timer_(loop, [this] { on_timer(); }) {}
 
@@ -40,9 +40,9 @@ void QueueLinks::on_timer() {
     if (withdrawn_) return;
     const Milliseconds now = clock_.now().monotonic;
     const auto now_ms = static_cast<std::uint64_t>(now.count());
-    streams_.probe(now_ms);
+    streams_.probe();
     if (std::exchange(peers_changed_, false) || now_ms >= streams_.deadline_ms()) {
-        streams_.look(now_ms, peers_);
+        streams_.look(peers_);
         shards_.look(peers_);
     }
     timer_.arm_at_latest(Milliseconds(static_cast<std::int64_t>(streams_.deadline_ms())), now);

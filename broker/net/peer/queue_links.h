@@ -36,7 +36,7 @@ public:
     void set_peers(std::vector<cluster::Peer> peers);
     /// Stops receiving and dialling, because this node was removed from the cluster.
     void withdraw() { withdrawn_ = true; }
-    /// Callers may use send(), end() and say_farewell() of the result.
+    /// Callers may use send(), end(), set_lease(), unreached_for() and say_farewell() of the result.
     PeerStreams& streams() { return streams_; }
     void send_to_group(GroupMessage message);
     void set_isolated(bool isolated) { links_.set_isolated(isolated); }

@@ -23,7 +23,7 @@ export function useCluster() {
   const {value: health, refusal} = usePolled(signal => ask('/healthchecks/node', {signal}), []);
   return {
     name: overview?.cluster_name, version: overview?.leveret_version, refresh,
-    isCutOff: health?.reason?.includes('does not reach a majority') ?? false,
+    isCutOff: (refusal?.message ?? health?.reason ?? '').includes('does not reach a majority'),
     isSilent: refusal?.status === 0,
   };
 }
@@ -35,7 +35,6 @@ export const Brand = ({cluster}) => html`<div class="brand">
 
 export const LostMajority = () => html`<section class="card outage" role="alert">
   <h2>This node does not reach a majority of its cluster.</h2>
-  <p>Replicated queues are unavailable here. Their messages stay on disk, but their number is
-    unknown. Changes of definitions fail, but can still take effect when the majority returns.
-    Lists omit the clients of unreachable nodes. Start the missing nodes, or repair the network
-    between them.</p></section>`;
+  <p>It cannot check your login, so this page is not updated. Open the page of another node, or
+    run <code>leveret ctl cluster_status</code> on this one. Start the missing nodes, or repair the
+    network between them.</p></section>`;

@@ -19,21 +19,33 @@ public:
 
     Registries() {
         for (LaneIndex node = 0; node < kNodes; ++node) {
-            nodes.emplace_back(
-                ClientRegistry::Hooks{
-                    [this](const ClientAddress& client) { admitted.insert(client.session.slot); },
-                    [this](const ClientAddress& client) { evicted.push_back(client); },
-                    [this, node](NodeId to, Bytes bytes) {
-                        links[node * kNodes + to.value() - 1].push_back(std::move(bytes));
-                    }});
+            const auto notify = [this](const ClientAddress& client, Notice notice) {
+                if (notice == Notice::admitted)
+                    admitted.insert(client.session.slot);
+                else
+                    evicted.push_back(client);
+            };
+            const auto relay = [this, node](NodeId to, Bytes bytes) {
+                links[node * kNodes + to.value() - 1].push_back(std::move(bytes));
+            };
+            const auto on_own_claim = [this](const Bytes& /*key*/, bool is_admitted) {
+                own_claims.push_back(is_admitted);
+            };
+            nodes.emplace_back(NodeId(node + 1), ClientRegistry::Hooks{notify, relay, on_own_claim})
+                .set_peers({NodeId((node + 1) % kNodes + 1), NodeId((node + 2) % kNodes + 1)});
         }
     }
 
     void connect(LaneIndex node) {
-        std::vector<NodeId> peers;
-        for (LaneIndex other = 0; other < kNodes; ++other)
-            if (other != node) peers.emplace_back(other + 1);
-        nodes[node].claim("key", {node, {++clients, 1}}, peers);
+        nodes[node].claim("key", {node, {++clients, 1}}, "user", false);
+    }
+
+    /// Ends the stream between two nodes, with what is on its way.
+    void cut(std::size_t one, std::size_t other) {
+        for (const auto& [at, peer] : {std::pair(one, other), std::pair(other, one)}) {
+            links[at * kNodes + peer].clear();
+            nodes[at].on_relayed({NodeId(peer + 1), Relayed::Kind::unreachable, {}});
+        }
     }
 
     /// Passes one message of a link, or with a higher number closes an evicted client.
@@ -47,11 +59,12 @@ public:
             const Relayed relayed{
                 NodeId(choice / kNodes + 1), Relayed::Kind::message, links[choice].front()};
             links[choice].pop_front();
-            nodes[choice % kNodes].on_relayed(relayed, NodeId(choice % kNodes + 1));
+            nodes[choice % kNodes].on_relayed(relayed);
         }
     }
 
     void finish() {
+        for (ClientRegistry& node : nodes) node.repeat_claims();
         for (std::size_t at = 0; at < 1000; ++at) step(at % (links.size() + 1));
     }
 
@@ -59,6 +72,7 @@ public:
     std::array<std::deque<Bytes>, std::size_t{kNodes} * kNodes> links;
     std::deque<ClientAddress> evicted;
     std::set<std::uint32_t> admitted;
+    std::vector<bool> own_claims;
     std::uint32_t clients = 0;
 };
 
@@ -68,6 +82,9 @@ TEST(ClientRegistry, NeverAdmitsTwoClientsAndAlwaysTheOneThatComesAfterAllOthers
         Registries all;
         for (int at = 0; at < 100; ++at) {
             if (random.next() % 12 == 0) all.connect(random.next() % Registries::kNodes);
+            const std::size_t node = random.next() % Registries::kNodes;
+            if (random.next() % 30 == 0) all.cut(node, (node + 1) % Registries::kNodes);
+            if (random.next() % 5 == 0) all.nodes[node].repeat_claims();
             all.step(random.next() % (all.links.size() + 2));
             ASSERT_LE(all.admitted.size(), 1U) << "seed " << seed;
         }
@@ -85,37 +102,37 @@ TEST(ClientRegistry, OneOfThreeSimultaneousClientsStays) {
     EXPECT_EQ(all.admitted, std::set{3U});
 }
 
-TEST(ClientRegistry, AClientThatHasStoppedWaitingWinsAgainstALateClaim) {
-    Registries all;
-    all.connect(2);
-    all.connect(0);
-    all.nodes[0].stop_waiting("key", {0, {all.clients, 1}});
-    all.finish();
-    EXPECT_EQ(all.admitted, std::set{all.clients});
-    EXPECT_FALSE(all.nodes[2].is_claimed("key"));
-}
-
-TEST(ClientRegistry, AProbeFindsAClientAndLeavesItConnected) {
+TEST(ClientRegistry, TheNodesOwnClaimLeavesAClientConnected) {
     Registries all;
     all.connect(2);
     all.finish();
-    std::map<Bytes, bool> found;
-    for (const Bytes key : {"key", "other"})
-        all.nodes[0].probe(key, {NodeId(2), NodeId(3)}, [&found, key](bool is_connected) {
-            found[key] = is_connected;
-        });
+    all.nodes[0].claim_if_free("key");
     all.finish();
-    EXPECT_EQ(found, (std::map<Bytes, bool>{{"key", true}, {"other", false}}));
+    EXPECT_EQ(all.own_claims, std::vector{false});
     EXPECT_EQ(all.admitted, std::set{1U});
 }
 
-TEST(ClientRegistry, DoesNotWaitForAnUnreachableNode) {
+TEST(ClientRegistry, AClientWaitsForTheEndOfTheNodesOwnClaim) {
+    Registries all;
+    all.nodes[0].claim_if_free("key");
+    all.finish();
+    all.connect(2);
+    all.finish();
+    EXPECT_EQ(all.own_claims, std::vector{true});
+    EXPECT_TRUE(all.admitted.empty());
+    all.nodes[0].release_own("key");
+    all.finish();
+    EXPECT_EQ(all.admitted, std::set{1U});
+}
+
+TEST(ClientRegistry, WaitsForAnUnreachableNodeUntilItIsExpelled) {
     Registries all;
     all.connect(0);
-    for (const NodeId peer : {NodeId(2), NodeId(3)}) {
-        EXPECT_TRUE(all.admitted.empty());
-        all.nodes[0].on_relayed({peer, Relayed::Kind::unreachable, {}}, NodeId(1));
-    }
+    all.cut(0, 2);
+    for (const std::size_t link : {1U, 3U}) all.step(link);
+    EXPECT_TRUE(all.admitted.empty());
+    EXPECT_EQ(all.nodes[0].awaited_peers(), std::vector{NodeId(3)});
+    all.nodes[0].set_peers({NodeId(2)});
     EXPECT_EQ(all.admitted, std::set{1U});
 }
 

@@ -12,11 +12,8 @@ namespace lvt::broker::mqtt {
 class MqttClusterTest : public testing::TestWithParam<std::size_t> {
 protected:
     MqttClusterTest() {
-        for (std::size_t node = 0; node < 3; ++node) {
-            const std::vector peers{
-                cluster::NodeId((node + 1) % 3 + 1), cluster::NodeId((node + 2) % 3 + 1)};
-            mqtt_[node].emplace(cluster_.node(node), peers, node + 1);
-        }
+        for (std::size_t node = 0; node < 3; ++node)
+            mqtt_[node].emplace(cluster_.node(node), node + 1);
     }
 
     static SimClusterOptions options() {

@@ -1,6 +1,7 @@
-// Real MQTT sessions in the simulated cluster, through crashes, stops, hangs and partitions. The
-// ledger is what the devices have sent and were told.
+// Real MQTT sessions in the simulated cluster, through crashes, stops, hangs, partitions, delays
+// and alarms. The ledger is what the devices have sent and were told.
 #include "broker/core/definitions/service_list.h"
+#include "cluster/node/leases.h"
 #include "tests/broker/core/support/sim_cluster.h"
 #include "tests/broker/mqtt/sim_devices.h"
 #include "tests/storage/seeds.h"
@@ -20,6 +21,7 @@ SimClusterOptions cluster_options(std::uint64_t seed) {
     out.nodes = kNodes;
     out.seed = seed;
     out.shards = out.exact_timers = true;
+    out.drift = seed % 2 == 0;
     out.core.replicate = Replicate::durable;
     return out;
 }
@@ -54,12 +56,7 @@ public:
 private:
     std::size_t pick(std::size_t below) { return static_cast<std::size_t>(random_() % below); }
 
-    void start_mqtt(std::size_t node) {
-        std::vector<cluster::NodeId> peers;
-        for (std::size_t other = 0; other < kNodes; ++other)
-            if (other != node) peers.emplace_back(other + 1);
-        mqtt_[node].emplace(cluster_.node(node), std::move(peers), random_());
-    }
+    void start_mqtt(std::size_t node) { mqtt_[node].emplace(cluster_.node(node), random_()); }
 
     /// Each step lets time pass, and ends in the middle of the cluster's work.
     void run(Milliseconds time) {
@@ -98,11 +95,10 @@ private:
         const auto record = [&](const char* event) {
             story_ += fmt::format("{} of node {}; ", event, node);
         };
-        switch (pick(6)) {
+        switch (pick(8)) {
             case 0:
                 record("dropped sockets instead");
-                for (SimDevice* const device : devices_) device->drop();
-                return;
+                return drop_sockets();
             case 1:
                 record("stop");
                 cluster_.node(node).inner_work.emplace_back([&broker = cluster_.node(node)] {
@@ -116,16 +112,39 @@ private:
                 return crash(node);
             case 3:
                 record("short hang");
-                return hang(node, Milliseconds(9'000));
+                return hang(node, Milliseconds(6'000 + pick(4) * 1'000));
             case 4:
                 record("long hang");
                 return hang(node, Milliseconds(10'000), true);
+            case 5:
+                record("one-way delay");
+                cluster_.stall(node, (node + 1) % kNodes);
+                run(kStep * pick(200));
+                drop_sockets();
+                run(kStep * pick(200));
+                return cluster_.unstall_all();
+            case 6:
+                record("alarm");
+                set_alarm(node, {.memory = true});
+                run(kStep * pick(400));
+                return set_alarm(node, {});
             default:
                 record("partition");
                 isolate(node);
                 run(Milliseconds(12'000));
                 return reconnect(node);
         }
+    }
+
+    /// The devices leave at any byte.
+    void drop_sockets() {
+        for (SimDevice* const device : devices_) device->drop(pick(20));
+    }
+
+    void set_alarm(std::size_t node, AlarmState alarm) {
+        SimBroker& broker = cluster_.node(node);
+        broker.core().on_alarm(alarm, broker.clock().now());
+        broker.end_turn();
     }
 
     void crash(std::size_t node) {
@@ -137,16 +156,18 @@ private:
             run(Milliseconds(4'000));
         }
         reconnect(node);
-        SimBroker& broker = cluster_.node(node);
-        broker.core().on_joined(broker.clock().now());
-        broker.end_turn();
+        cluster_.enter_service(node);
         start_mqtt(node);
     }
 
     void hang(std::size_t node, Milliseconds time, bool is_given_up = false) {
         cluster_.freeze(node);
         away_ = node;
-        run(time);
+        const Milliseconds awaited(cluster::kAwaitedMs);
+        run(awaited);
+        if (cluster_.node((node + 1) % kNodes).core().awaits(cluster::NodeId(node + 1)))
+            report_lost(node, {cluster::NodeId(node + 1), cluster_.node(node).starts()});
+        run(time - awaited);
         if (is_given_up) {
             isolate(node);
             run(Milliseconds(pick(8) * 1'000));

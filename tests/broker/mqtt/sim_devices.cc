@@ -9,7 +9,7 @@ namespace {
 
 constexpr std::uint16_t kKeepAliveSeconds = 6;
 constexpr Milliseconds kPingInterval{1'000};
-/// A device gives a silent node up after this time, which is longer than a claim takes.
+/// A device gives a silent node up after this time, even if its claim is about to be answered.
 constexpr Milliseconds kSilenceMax{4'500};
 constexpr std::size_t kSenderWindow = 8;
 constexpr char kDuplicateFlag = 8;
@@ -72,9 +72,11 @@ void SimDevice::connect() {
             will_fields));
 }
 
-void SimDevice::drop() {
-    if (is_off_) return;
-    if (socket_) socket_->is_closed_by_client = true;
+void SimDevice::drop(std::size_t unsent_bytes) {
+    if (is_off_ || !socket_) return;
+    Bytes& written = socket_->to_broker;
+    written.resize(written.size() - std::min(written.size(), unsent_bytes));
+    socket_->is_closed_by_client = true;
     socket_.reset();
     is_connected_ = false;
 }

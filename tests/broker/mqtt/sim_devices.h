@@ -12,8 +12,8 @@ public:
 
     /// Reads and writes. `dial` connects a new socket to some node, when the device needs one.
     void step(Milliseconds now, const std::function<void(std::shared_ptr<SimSocket>)>& dial);
-    /// Closes the socket, and loses what it has not read.
-    void drop();
+    /// Closes the socket, and loses what it has not read, and the last bytes that it has written.
+    void drop(std::size_t unsent_bytes = 0);
     /// The device loses its power, so it closes nothing and never returns.
     void switch_off() { is_off_ = true; }
     bool is_off() const { return is_off_; }

@@ -8,10 +8,10 @@ constexpr std::uint32_t kFirstHostSlot = 200;
 
 }  // namespace
 
-SimMqttNode::SimMqttNode(SimBroker& broker, std::vector<cluster::NodeId> peers, std::uint64_t seed)
+SimMqttNode::SimMqttNode(SimBroker& broker, std::uint64_t seed)
     : broker_(broker),
       random_(seed),
-      host_(broker.core(), config_, random_, log_, hooks(std::move(peers)), kFirstHostSlot) {
+      host_(broker.core(), config_, random_, log_, hooks(), kFirstHostSlot) {
     broker.on_inner_turn = [this](TurnOutput& output) { on_turn(output); };
 }
 
@@ -23,7 +23,7 @@ SimMqttNode::~SimMqttNode() {
     for (const auto& socket : unaccepted_) socket->is_closed_by_broker = true;
 }
 
-NodeHost::Hooks SimMqttNode::hooks(std::vector<cluster::NodeId> peers) {
+NodeHost::Hooks SimMqttNode::hooks() {
     NodeHost::Hooks out;
     out.call = [this](std::function<void(Core&, Time)> work) {
         broker_.inner_work.emplace_back(
@@ -41,7 +41,6 @@ NodeHost::Hooks SimMqttNode::hooks(std::vector<cluster::NodeId> peers) {
             });
     };
     out.administer = std::bind_front(&SimMqttNode::administer, this);
-    out.peers = [peers = std::move(peers)] { return peers; };
     out.arm = [this](Milliseconds time) { timer_ = std::min(timer_.value_or(time), time); };
     return out;
 }

@@ -18,7 +18,7 @@ struct SimSocket {
 /// It must be destroyed before its broker crashes.
 class SimMqttNode {
 public:
-    SimMqttNode(SimBroker& broker, std::vector<cluster::NodeId> peers, std::uint64_t seed);
+    SimMqttNode(SimBroker& broker, std::uint64_t seed);
     ~SimMqttNode();
     SimMqttNode(const SimMqttNode&) = delete;
     SimMqttNode& operator=(const SimMqttNode&) = delete;
@@ -37,7 +37,7 @@ private:
         bool has_seen_close = false;
     };
 
-    NodeHost::Hooks hooks(std::vector<cluster::NodeId> peers);
+    NodeHost::Hooks hooks();
     Time now() const { return broker_.clock().now(); }
     void on_turn(TurnOutput& output);
     void deliver(EffectBatch effects);

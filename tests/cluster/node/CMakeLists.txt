@@ -5,7 +5,6 @@ leveret_library(leveret_formation_testing
 leveret_test(cluster_node_test
     SOURCES
         cleanup_test.cc
-        connectivity_test.cc
         departures_test.cc
         formation_leave_test.cc
         formation_mark_test.cc

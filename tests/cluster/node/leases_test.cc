@@ -21,7 +21,15 @@ class LeasesTest : public testing::Test {
 protected:
     std::optional<LeaseGrant> ask(NodeId node, std::uint64_t applied, std::uint64_t starts = 1) {
         log.confirmed_ms = now_ms - lag_ms;
-        return leases.grant(now_ms, {node, starts, 7000, applied, true}, log);
+        return leases.grant(now_ms, {node, starts, 7000 + now_ms - kElectedMs, applied, true}, log);
+    }
+    bool gets_lease(
+        NodeId node, std::vector<NodeId> unreached, std::vector<NodeId> awaited = {},
+        bool renews = true) {
+        log.confirmed_ms = ++now_ms;
+        const LeaseRequest request{
+            node, 1, now_ms, 10, renews, std::move(unreached), std::move(awaited)};
+        return leases.grant(now_ms, request, log).has_value();
     }
     void renew(std::initializer_list<NodeId> nodes, std::uint64_t applied) {
         for (const NodeId node : nodes) ASSERT_TRUE(ask(node, applied).has_value());
@@ -108,8 +116,52 @@ TEST_F(LeasesTest, ANodeThatAsksButNeverCatchesUpIsLost) {
     renew({kFollower}, 10);
     now_ms += kServiceMs;
     log.confirmed_ms = now_ms;
-    ASSERT_TRUE(leases.grant(now_ms, {kFollower, 1, 7000, 10, false}, log).has_value());
+    ASSERT_TRUE(leases.grant(now_ms, {kFollower, 1, 7001, 10, false}, log).has_value());
     EXPECT_TRUE(leases.is_lost(now_ms, kFollower, false));
+}
+
+TEST_F(LeasesTest, OnlyOneOfTwoNodesThatDoNotReachEachOtherGetsALease) {
+    renew({kLeader, kFollower, kStraggler}, 10);
+    for (std::uint64_t passed = 0; passed < kServiceMs; passed += kRenewalMs) {
+        now_ms += kRenewalMs;
+        EXPECT_TRUE(gets_lease(kLeader, {}));
+        EXPECT_TRUE(gets_lease(kFollower, {kStraggler}));
+        EXPECT_FALSE(gets_lease(kStraggler, {}, {}, passed < kLeaseMs));
+    }
+    EXPECT_TRUE(leases.is_lost(now_ms, kStraggler, false));
+    EXPECT_TRUE(gets_lease(kFollower, {}));
+    EXPECT_TRUE(gets_lease(kStraggler, {}, {}, false));
+}
+
+TEST_F(LeasesTest, TheNodeThatReachesFewerOthersGivesWay) {
+    renew({kFollower, kStraggler}, 10);
+    EXPECT_FALSE(gets_lease(kLeader, {kFollower, kStraggler}));
+    EXPECT_TRUE(gets_lease(kFollower, {kLeader}));
+    EXPECT_TRUE(gets_lease(kStraggler, {kLeader}));
+}
+
+TEST_F(LeasesTest, ANodeThatReturnsTakesNoLeaseFromAnother) {
+    EXPECT_TRUE(gets_lease(kStraggler, {kFollower}));
+    EXPECT_FALSE(gets_lease(kFollower, {kStraggler}, {}, false));
+    EXPECT_TRUE(gets_lease(kStraggler, {kFollower}));
+}
+
+TEST_F(LeasesTest, ANodeThatHangsTakesNoLeaseFromAnother) {
+    renew({kFollower}, 10);
+    now_ms += kUnreachedMs;
+    EXPECT_TRUE(gets_lease(kStraggler, {kFollower}));
+}
+
+TEST_F(LeasesTest, ANodeThatClientsWaitForIsLostOnlyWithoutALease) {
+    now_ms += kServiceMs;
+    renew({kStraggler}, 10);
+    now_ms += kLeaseMs;
+    ASSERT_TRUE(gets_lease(kFollower, {kStraggler}, {kStraggler}));
+    EXPECT_FALSE(leases.is_lost(now_ms, kStraggler, false));
+    now_ms += kLeaseMs / 9;
+    EXPECT_TRUE(leases.is_lost(now_ms, kStraggler, false));
+    ASSERT_TRUE(gets_lease(kFollower, {kStraggler}));
+    EXPECT_FALSE(leases.is_lost(now_ms, kStraggler, false));
 }
 
 TEST_F(LeasesTest, AProposalNeedsARecentEchoOfThisLeader) {
@@ -130,7 +182,7 @@ TEST(PendingGrants, ALeaseBeginsWhenItsLogIsApplied) {
 
 TEST(LeaseMessages, SurviveTheirEncodingButNoCut) {
     const std::array<LeaseMessage, 4> messages{
-        LeaseRequest{kFollower, 2, 3, 4, true},
+        LeaseRequest{kFollower, 2, 3, 4, true, {kLeader, kStraggler}, {kLeader}},
         LeaseGrant{1, 2, 3, {kTerm, 4}},
         Settled{9},
         LeasedProposal{{kTerm, 4}, "change"}};

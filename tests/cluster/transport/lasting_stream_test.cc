@@ -85,11 +85,9 @@ TEST(LastingStream, WhatIsAcknowledgedIsKeptNoLonger) {
     pair.at(0).stream.push("one");
     pair.settle();
     EXPECT_EQ(pair.at(0).stream.kept_bytes(), 3u);
-    EXPECT_FALSE(pair.at(1).stream.acknowledged());
-    pair.at(1).stream.acknowledge();
+    pair.at(1).stream.acknowledge(0);
     pair.settle();
     EXPECT_EQ(pair.at(0).stream.kept_bytes(), 0u);
-    EXPECT_TRUE(pair.at(1).stream.acknowledged());
     pair.at(0).stream.push(Bytes(256 * 1024, 'x'));
     pair.settle();
     EXPECT_EQ(pair.at(0).stream.kept_bytes(), 0u);
@@ -100,7 +98,7 @@ TEST(LastingStream, WaitsForAcknowledgementBeforeTooMuchIsOnItsWay) {
     for (int i = 0; i < 10; ++i) pair.at(0).stream.push(Bytes(40, 'x'));
     pair.settle();
     EXPECT_EQ(pair.at(1).got.size(), 3u);
-    pair.at(1).stream.acknowledge();
+    pair.at(1).stream.acknowledge(0);
     pair.settle();
     EXPECT_EQ(pair.at(1).got.size(), 6u);
 }
@@ -118,6 +116,14 @@ TEST(LastingStream, ALostTailIsSentAgainOnce) {
     EXPECT_EQ(pair.at(1).got, (std::vector<Bytes>{"first", "second", "third", "fourth"}));
 }
 
+TEST(LastingStream, AnAcknowledgementEchoesTheOtherSidesClock) {
+    Pair pair;
+    pair.at(0).stream.acknowledge(700);
+    pair.settle();
+    pair.at(1).stream.acknowledge(5);
+    EXPECT_EQ(pair.at(0).stream.take(pair.at(1).stream.next_frame().value().head)->echo_ms, 700U);
+}
+
 TEST(LastingStream, NonsenseIsRefused) {
     Pair pair;
     pair.at(0).stream.push("one");
@@ -126,7 +132,7 @@ TEST(LastingStream, NonsenseIsRefused) {
     EXPECT_TRUE(stream.take("\x04").has_error());
     EXPECT_TRUE(stream.take(Bytes("\x02\0\0\0", 4)).has_error());
     // It was not sent yet.
-    EXPECT_TRUE(stream.take(Bytes("\x02\0\0\0\0\0\0\0\x01", 9)).has_error());
+    EXPECT_TRUE(stream.take(Bytes("\x02\0\0\0\0\0\0\0\x01", 9) + Bytes(16, '\0')).has_error());
     EXPECT_TRUE(stream.resume(2).has_error());
     EXPECT_TRUE(stream.resume(1).has_value());
     EXPECT_TRUE(stream.resume(0).has_error());
@@ -149,7 +155,7 @@ TEST(LastingStream, ComesExactlyOnceHoweverOftenTheLinkIsCut) {
                     pair.at(side).stream.push(sent[side].back());
                     break;
                 case 2:
-                    pair.at(side).stream.acknowledge();
+                    pair.at(side).stream.acknowledge(0);
                     break;
                 case 3:
                     if (pick(4) == 0) {
@@ -165,7 +171,7 @@ TEST(LastingStream, ComesExactlyOnceHoweverOftenTheLinkIsCut) {
             }
         }
         for (int quiet = 0; quiet < 400; ++quiet) {
-            for (std::size_t side : {0, 1}) pair.at(side).stream.acknowledge();
+            for (std::size_t side : {0, 1}) pair.at(side).stream.acknowledge(0);
             pair.settle();
         }
         EXPECT_EQ(pair.at(0).got, sent[1]) << "seed " << seed;

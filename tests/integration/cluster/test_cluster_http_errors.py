@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 from cluster_nodes import OperateCase
 from leveret_broker import needs_own_broker
 from management_api import basic
+from polling import await_true
 
 CHANGES = (
     ("PUT", "queues/%2F/new", {"durable": True}),
@@ -19,7 +20,8 @@ CHANGES = (
 
 def status_of(node, verb, path, body):
     request = urllib.request.Request(
-        f"http://127.0.0.1:{node.broker.http_port}/api/{path}", json.dumps(body).encode(),
+        f"http://127.0.0.1:{node.broker.http_port}/api/{path}",
+        None if body is None else json.dumps(body).encode(),
         {"Authorization": basic("guest", "guest")}, method=verb)
     try:
         with urllib.request.urlopen(request) as answer:
@@ -39,6 +41,17 @@ class WithoutAMajority(OperateCase):
         with ThreadPoolExecutor(len(CHANGES)) as pool:
             statuses = list(pool.map(lambda change: status_of(survivor, *change), CHANGES))
         self.assertEqual([503] * len(CHANGES), statuses)
+
+    def test_no_login_is_checked_by_old_definitions(self):
+        cluster = self.cluster()
+        survivor, *others = cluster.nodes
+        self.assertEqual(200, status_of(survivor, "GET", "definitions", None))
+        for node in others:
+            node.broker.kill()
+        await_true(lambda: status_of(survivor, "GET", "definitions", None) == 503, survivor.log)
+        self.assertIn("guest", self.ctl(survivor, "list_users"))
+        cluster.start(others)
+        await_true(lambda: status_of(survivor, "GET", "definitions", None) == 200, survivor.log)
 
 
 if __name__ == "__main__":

@@ -138,7 +138,7 @@ class NodeLossTest(OperateCase):
 
 @needs_own_broker
 class CutLinkTest(OperateCase):
-    def test_all_nodes_serve_all_queues_without_a_link_to_the_leader(self):
+    def test_one_of_two_nodes_without_a_link_serves_all_queues(self):
         network = node_network.make(NODES)
         if not network.has_namespaces:
             self.skipTest("network namespaces cannot be made here")
@@ -149,15 +149,6 @@ class CutLinkTest(OperateCase):
         cluster.await_whole()
         cluster.declare()
         cluster.await_three_copies()
-
-        def leader_at(asked):
-            name = asked.status()["leveret"]["leader"]
-            return next((node for node in cluster.nodes if f"@{node.host}:" in name), None)
-
-        leader = leader_at(cluster.nodes[0])
-        follower, third = (node for node in cluster.nodes if node is not leader)
-        network.cut(leader.number, follower.number)
-        until(lambda: leader_at(follower) is third, "the node that reaches both others leads")
 
         def serves(node):
             try:
@@ -171,8 +162,21 @@ class CutLinkTest(OperateCase):
             except BROKEN:
                 return False
 
-        for node in cluster.nodes:
-            until(lambda node=node: serves(node), f"node {node.number} serves all queues")
+        def is_expelled(node):
+            return "this node leaves service" in node.log()[logged[node]:]
+
+        first, second, third = cluster.nodes
+        for pair, beside in (((first, second), third), ((second, third), first)):
+            logged = {node: len(node.log()) for node in cluster.nodes}
+            network.cut(*(node.number for node in pair))
+            until(lambda pair=pair: any(map(is_expelled, pair)), "one of the two leaves service")
+            staying, = (node for node in pair if not is_expelled(node))
+            for node in (staying, beside):
+                until(lambda node=node: serves(node), f"node {node.number} serves all queues")
+                self.assertFalse(is_expelled(node))
+            network.repair()
+            for node in pair:
+                until(lambda node=node: serves(node), f"node {node.number} serves all queues")
 
 
 if __name__ == "__main__":

@@ -104,11 +104,32 @@ class ClusterMqtt(OperateCase):
         leveret_broker.suspend(hung.broker.process)
         with socket.create_connection(("127.0.0.1", self.ports[hung])) as abandoned:
             abandoned.sendall(packet(CONNECT, text("MQTT") + b"\4\2\0\0" + text("device")))
+        device = Connection(self.ports[other], level=5)
+        self.addCleanup(device.close)
+        device.send(device.connect_bytes("device"))
         time.sleep(3)
-        device, _ = self.connect(other, "device")
         hung.broker.process.send_signal(signal.SIGCONT)
+        self.assertEqual(0, device.expect(CONNACK).body[1])
         self.connect(hung, "later")
         device.subscribe({"commands": 0})
+
+    def test_a_hung_node_that_clients_wait_for_is_expelled_with_its_connections(self):
+        first, hung, third = self.nodes
+        will = Message("status/device", "offline", 1, True)
+        old, _ = self.connect(hung, "device", will=will)
+        old.subscribe({"commands": 1})
+        publisher, _ = self.connect(first, "publisher")
+        with suspended(hung):
+            publisher.send(publisher.publish_bytes(Message("commands", "go", qos=1, packet_id=1)))
+            new, _ = self.connect(third, "device", will=will)
+            publisher.expect(PUBACK)
+            new.send(new.publish_bytes(Message("status/device", "online", 1, True, 1)))
+            new.expect(PUBACK)
+            old.send(old.publish_bytes(Message("status/device", "stale", 1, True, 1)))
+        old.expect(DISCONNECT)
+        await_true(lambda: hung.log().count("this node is in service") == 2, hung.log)
+        self.assertEqual({"status/device": "online"},
+                         read_retained(self.ports[hung], "status/device", 1))
 
     def test_the_survivors_publish_the_wills_of_a_crashed_node(self):
         first, second, third = self.nodes

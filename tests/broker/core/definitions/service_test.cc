@@ -147,10 +147,38 @@ TEST_P(ServiceTest, AnExpulsionEndsTheQueuesStreamsAndClientsOfANode) {
     EXPECT_FALSE(nodes.joined(0, 1));
     EXPECT_EQ(rest(), numbers(0, 3));
     nodes.hold_metadata(1, false);
-    pass(100);
-    EXPECT_TRUE(std::holds_alternative<amqp::ConnectionClose>(client.take_all().back().method));
+    pass(9000);
+    // What the node has sent may still be accepted until its pause is over.
+    EXPECT_FALSE(serves(1));
+    EXPECT_TRUE(client.take_all().empty());
+    pass(1100);
+    expect_cut_off(client);
     EXPECT_TRUE(serves(1));
     nodes.client(1).declare_queue(1, "own", false);
+}
+
+TEST_P(ServiceTest, ANewLeaderDestroysNothingThatASlowNodeMayHold) {
+    declare(home, "short", amqp::Table().add_long("x-max-length", 3));
+    publish_numbers(home, "short", 0, 3);
+    client.consume(1, "q", false, "first");
+    client.consume(1, "short", false, "second");
+    pass(300);
+    ASSERT_EQ(deliveries(client).size(), 6U);
+    nodes.stall(1, 2);
+    hand_over("q", 0, 2);
+    SimClient& other = nodes.client(2);
+    other.publish(1, "", "short", "3");
+    other.send(1, amqp::QueuePurge{.queue = "q"});
+    pass(2000);
+    EXPECT_TRUE(other.take_all().empty());
+    nodes.unstall_all();
+    pass(100);
+    EXPECT_EQ(other.expect<amqp::QueuePurgeOk>().message_count, 0U);
+    // The fourth message has pushed out none of the three that the client holds.
+    EXPECT_EQ(nodes.node(2).queue("short").messages_unacknowledged, 4U);
+    client.drop();
+    pass(100);
+    EXPECT_EQ(rest(), numbers(0, 3));
 }
 
 TEST_P(ServiceTest, ANodeThatNobodyHasExpelledKeepsItsQueuesThatAreNotDurable) {

@@ -26,9 +26,9 @@ void retain(SimClient& client, const TableContents& entries) {
 }
 
 void send_state(
-    SimClient& client, ByteView owner, ByteView key, ByteView value, std::uint64_t epoch = 0) {
+    SimClient& client, ByteView owner, ByteView key, ByteView value, std::uint64_t stamp = 0) {
     amqp::PropertiesBuilder properties;
-    if (epoch != 0) properties.set_timestamp(epoch);
+    if (stamp != 0) properties.set_timestamp(stamp);
     properties.set_text(amqp::property::kReplyTo, ShortView::asserted(owner));
     client.publish_with(1, kSessionTable, key, properties.build(), value);
 }
@@ -176,14 +176,14 @@ TEST(Tables, AFullTableNacksNewKeysButAcceptsUpdatesAndErasures) {
     EXPECT_EQ(read_entries(client).size(), 2u);
 }
 
-TEST(Tables, AFullTableLetsASessionWithoutEpochsGoOn) {
+TEST(Tables, AFullTableLetsAStoredSessionGoOn) {
     SimOptions options;
     options.core.pinned_bytes_max = 256 * 1024;
     SimBroker broker(options);
     SimClient& client = table_client(broker);
     client.declare_queue(1, "owner");
-    const auto fits = [&](ByteView key, std::size_t size, std::uint64_t epoch = 0) {
-        send_state(client, "owner", key, Bytes(size, 'x'), epoch);
+    const auto fits = [&](ByteView key, std::size_t size) {
+        send_state(client, "owner", key, Bytes(size, 'x'));
         return std::holds_alternative<amqp::BasicAck>(client.next("a confirm").method);
     };
     ASSERT_TRUE(fits(kSessionRecordKey, 1) && fits("sub.a", 1));
@@ -191,15 +191,15 @@ TEST(Tables, AFullTableLetsASessionWithoutEpochsGoOn) {
     for (std::size_t step = std::size_t{128} * 1024; step > 0; step /= 2)
         if (fits("filler", filled + step)) filled += step;
     EXPECT_FALSE(fits("sub.a", 2));
-    EXPECT_TRUE(fits(kSessionRecordKey, 9, 1));
-    EXPECT_TRUE(fits(kIdentitiesKey, 27, 1));
+    EXPECT_TRUE(fits(kSessionRecordKey, 9));
+    EXPECT_TRUE(fits(kIdentitiesKey, 27));
     // The record gains its user.
-    EXPECT_TRUE(fits(kSessionRecordKey, 20, 2));
-    EXPECT_FALSE(fits("sub.b", 1, 2));
-    EXPECT_FALSE(fits(kIdentitiesKey, 1000, 2));
-    EXPECT_TRUE(fits("in.1", 9, 2));
-    EXPECT_TRUE(fits("out.1", 13, 2));
-    EXPECT_FALSE(fits("in.2", options.core.pinned_bytes_max / 8, 2));
+    EXPECT_TRUE(fits(kSessionRecordKey, 20));
+    EXPECT_FALSE(fits("sub.b", 1));
+    EXPECT_FALSE(fits(kIdentitiesKey, 1000));
+    EXPECT_TRUE(fits("in.1", 9));
+    EXPECT_TRUE(fits("out.1", 13));
+    EXPECT_FALSE(fits("in.2", options.core.pinned_bytes_max / 8));
 }
 
 TEST(Tables, AnAlarmDoesNotBeginToBlockAtARetainedCopy) {

@@ -104,14 +104,23 @@ TEST_P(NodeLossTest, AQueueThatHasDiedWithItsNodeCausesNoNack) {
     EXPECT_EQ(rest("q"), std::vector<Bytes>{"both"});
 }
 
-TEST_P(NodeLossTest, APublishToATransientQueueOfASilentNodeIsNackedUnlessTheQueueIsDeleted) {
+TEST_P(NodeLossTest, APublishToATransientQueueWaitsForItsNodesReturnOrExpulsion) {
     home.call<amqp::QueueDeclareOk>(1, transient("own", true));
     confirm_mode(client);
-    nodes.cut(0, 1);
+    const Core& core = nodes.node(1).core();
+    nodes.stall(1, 0);
+    EXPECT_FALSE(core.awaits(cluster::NodeId(1)));
     client.publish(1, "", "own", "missed");
+    pass(100);
+    EXPECT_TRUE(core.awaits(cluster::NodeId(1)));
+    nodes.cut(0, 1);
+    nodes.unstall_all();
     pass(6000);
-    EXPECT_EQ(confirms(client), std::pair(0ul, 1ul));
+    EXPECT_TRUE(client.take_all().empty());
+    EXPECT_TRUE(core.awaits(cluster::NodeId(1)));
     nodes.join(0, 1);
+    EXPECT_EQ(confirms(client), std::pair(0ul, 1ul));
+    EXPECT_FALSE(core.awaits(cluster::NodeId(1)));
     nodes.cut(0, 1);
     client.publish(1, "", "own", "not needed");
     pass(1000);
@@ -139,8 +148,7 @@ TEST_P(NodeLossTest, ALateExpulsionSparesNewerQueuesOfTheSameName) {
     nodes.crash(0);
     nodes.join(0, 1);
     nodes.join(0, 2);
-    nodes.node(0).core().on_joined(nodes.node(0).clock().now());
-    nodes.node(0).end_turn();
+    nodes.enter_service(0);
     nodes.client(0).call<amqp::QueueDeclareOk>(1, transient("shared"));
     EXPECT_FALSE(expulsion(topology(2), {cluster::NodeId(1), 1}).has_value());
     nodes.node(2).begin(std::move(late));

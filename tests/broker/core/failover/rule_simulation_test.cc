@@ -1,9 +1,10 @@
-// Random histories of clients that await no replies and exit at any time, under cuts, delays,
-// hangs, crashes, lost leases and expulsions. No job may go without its result, no conditional
+// Random histories of clients that await no replies and exit at any byte, under cuts, delays,
+// hangs, crashes, alarms, lost leases and expulsions. No job may go without its result, no conditional
 // deletion may take a confirmed message, and every wait must end when the faults do.
 #include "broker/core/context/session_state.h"
 #include "broker/core/topology/queue_parameter.h"
 #include "broker/core/topology/topology.h"
+#include "cluster/node/leases.h"
 #include "tests/broker/core/support/sim_cluster.h"
 #include "tests/storage/seeds.h"
 
@@ -25,6 +26,8 @@ SimClusterOptions options_for(std::uint64_t seed) {
     options.seed = seed;
     options.shards = options.exact_timers = true;
     options.drift = seed % 2 == 0;
+    // With lanes, a broker reads its sockets in pieces of any size.
+    options.lanes = seed % 5 < 2 ? 2 : 0;
     // With `quorum`, the queues that the history declares as classic ones live on one node.
     options.core.replicate = seed % 3 == 0 ? Replicate::quorum : Replicate::durable;
     return options;
@@ -186,7 +189,7 @@ private:
 
     void add_fault(std::size_t node) {
         const std::size_t other = (node + 1 + pick(kNodes - 1)) % kNodes;
-        switch (pick(7)) {
+        switch (pick(8)) {
             case 0:
                 return nodes_.stall(node, other);
             case 1:
@@ -202,16 +205,24 @@ private:
                 return;
             case 5:
                 if (!absent_) return;
-                pass(10'100);
+                pass(pick(2) == 0 ? 10'100 : cluster::kAwaitedMs);
                 return nodes_.expel(*absent_);
+            case 6:
+                if (!nodes_.is_frozen(node))
+                    set_alarm(node, {.memory = pick(2) == 0, .disk = pick(2) == 0});
+                return;
             default:
                 if (absent_) return;
                 clients_.at(node) = {};
                 nodes_.crash(node, pick(3));
                 nodes_.run();
-                nodes_.node(node).core().on_joined(nodes_.node(node).clock().now());
-                nodes_.node(node).end_turn();
+                nodes_.enter_service(node);
         }
+    }
+
+    void set_alarm(std::size_t node, AlarmState alarm) {
+        nodes_.node(node).core().on_alarm(alarm, nodes_.node(node).clock().now());
+        nodes_.node(node).end_turn();
     }
 
     void heal() {
@@ -219,6 +230,7 @@ private:
         nodes_.unmute_all();
         if (absent_) nodes_.wake(*absent_);
         if (absent_) nodes_.hold_metadata(*std::exchange(absent_, std::nullopt), false);
+        for (std::size_t node = 0; node < kNodes; ++node) set_alarm(node, {});
         nodes_.run();
         for (std::size_t one = 0; one < kNodes; ++one)
             for (std::size_t other = one + 1; other < kNodes; ++other)

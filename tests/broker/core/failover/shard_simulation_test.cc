@@ -265,19 +265,14 @@ private:
         clients_[node].reset();
         nodes_.wake(node);
         nodes_.crash(node, pick(nodes_.node(node).store().unsynced() + 1));
-        enter_service(node);
-    }
-    void enter_service(std::size_t node) {
-        SimBroker& broker = nodes_.node(node);
-        broker.core().on_joined(broker.clock().now());
-        broker.end_turn();
+        nodes_.enter_service(node);
     }
     void stop(std::size_t node) {
         poll(node);
         stream_->lose(node);
         clients_[node].reset();
         nodes_.stop(node);
-        enter_service(node);
+        nodes_.enter_service(node);
     }
     void crash_all() {
         for (std::size_t node = 0; node < count_; ++node) crash(node);

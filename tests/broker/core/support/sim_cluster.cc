@@ -41,10 +41,7 @@ SimCluster::SimCluster(SimClusterOptions options)
     nodes_[0].broker->core().on_leading(nodes_[0].broker->clock().now());
     nodes_[0].broker->end_core_turn();
     run();
-    for (Node& node : nodes_) {
-        node.broker->core().on_joined(node.broker->clock().now());
-        node.broker->end_core_turn();
-    }
+    for (std::size_t i = 0; i < nodes_.size(); ++i) enter_service(i);
     for (std::size_t i = 0; i < nodes_.size(); ++i)
         for (std::size_t j = i + 1; j < nodes_.size(); ++j) join(i, j);
     run();
@@ -263,6 +260,11 @@ void SimCluster::crash(std::size_t index, std::size_t kept) {
     if (std::exchange(nodes_[index].lease_end, std::nullopt)) end_renewals(nodes_[index]);
 }
 
+void SimCluster::enter_service(std::size_t index) {
+    node(index).core().on_joined(node(index).clock().now());
+    node(index).end_core_turn();
+}
+
 void SimCluster::stop(std::size_t index) {
     constexpr int kTicksMax = 200;
     SimBroker& broker = node(index);
@@ -292,8 +294,9 @@ void SimCluster::collect(std::size_t index) {
         const auto side = from.sides.find(index_of(batch.peer));
         if (side != from.sides.end()) side->second.stream.push(std::move(batch.bytes));
     }
+    const bool has_lease = !from.lease_end || *from.lease_end > elapsed_;
     for (auto& [to, side] : from.sides) {
-        while (const auto frame = side.stream.next_frame())
+        while (const auto frame = side.stream.next_frame(has_lease))
             nodes_[to].sides.at(index).inbox.push_back(frame->head + Bytes(frame->rest));
     }
     for (GroupMessage& message : std::exchange(from.broker->group_messages_, {})) {
@@ -315,15 +318,21 @@ void SimCluster::collect(std::size_t index) {
 void SimCluster::add_metadata_steps(Node& node, std::vector<std::function<bool()>>& possible) {
     if (node.told < log_.size()) {
         possible.push_back([this, &node] {
-            node.broker->core().on_committed({log_[node.told++]}, node.broker->clock().now());
+            Core& core = node.broker->core();
+            const Time now = node.broker->clock().now();
+            const bool was_serving = core.is_serving(now);
+            core.on_committed({log_[node.told++]}, now);
+            // The node is expelled, so its lease must have an end.
+            if (was_serving && !core.is_serving(now)) end_renewals(node);
             node.broker->end_core_turn();
             return true;
         });
     }
     if (node.lease_end && node.told == log_.size()) {
         possible.push_back([&node] {
+            if (!node.broker->core().on_lease(Milliseconds::max(), node.broker->clock().now()))
+                return false;
             node.lease_end.reset();
-            node.broker->core().on_lease(Milliseconds::max(), node.broker->clock().now());
             node.broker->end_core_turn();
             return true;
         });

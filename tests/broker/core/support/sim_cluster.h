@@ -97,6 +97,8 @@ public:
     }
     /// kill -9: its streams end. They begin again with join(). `kept`: commits that reach the disk without a sync.
     void crash(std::size_t index, std::size_t kept = 0);
+    /// Tells a node that has started again that it has caught up, so that it asks to enter service.
+    void enter_service(std::size_t index);
     /// SIGTERM: the node has two seconds to stop, and then starts again as after crash().
     void stop(std::size_t index);
     /// The cluster is to have these nodes alone: each shard is given to as many of them as it needs.

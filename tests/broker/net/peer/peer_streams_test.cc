@@ -8,6 +8,8 @@ namespace {
 using cluster::NodeId;
 using cluster::Peer;
 
+constexpr Milliseconds kStale{PeerStreams::kEchoAgeMaxMs + 1};
+
 /// A node with its streams, on a loop that several share.
 struct StreamingNode {
     StreamingNode(EventLoop& loop, std::uint64_t id, std::uint64_t starts = 1)
@@ -44,7 +46,7 @@ struct StreamingNode {
                [this](NodeId, std::uint64_t number, const SharedBytes& batch) {
                    batches.emplace_back(number, Bytes(batch));
                }},
-              log),
+              time, log),
           listener(Listener::bind({"127.0.0.1", 0}, loop, clock, log).value()) {
         self.port = listener->port();
         listener->start([this](int fd) { transport.adopt(fd); });
@@ -54,6 +56,8 @@ struct StreamingNode {
 
     Peer self;
     SystemClock clock;
+    /// Only the streams read this clock.
+    ManualClock time;
     SystemRandom random;
     NullLogSink log;
     /// What comes is lost, until the link is gone.
@@ -86,20 +90,18 @@ protected:
         LoopTimer timer(loop, [&] {
             while (at < stages.size() && stages[at].until()) stages[at++].then();
             if (at == stages.size()) return loop.stop();
-            for (StreamingNode* const node : stages[at].looking) node->streams.look(0, peers);
+            for (StreamingNode* const node : stages[at].looking) node->streams.look(peers);
             const Milliseconds now = clock.now().monotonic;
             timer.arm_at_latest(now + Milliseconds(5), now);
         });
         timer.arm_at_latest(Milliseconds(0), Milliseconds(0));
         loop.run();
     }
-    Stage stage(
-        std::function<bool()> until, std::function<void()> then = [] {}) {
+    Stage stage(std::function<bool()> until, std::function<void()> then = [] {}) {
         return {std::move(until), std::move(then), {&a, &b}};
     }
     /// Both have begun so many.
-    Stage begun(
-        std::size_t streams, std::function<void()> then = [] {}) {
+    Stage begun(std::size_t streams, std::function<void()> then = [] {}) {
         return stage(
             [this, streams] { return a.begun.size() == streams && b.begun.size() == streams; },
             std::move(then));
@@ -180,6 +182,7 @@ TEST_F(PeerStreamsTest, LinkOnWhichNothingComesIsMadeAnew) {
             deaf->deaf = true;
             a.streams.send(NodeId(2), a.number(), "there");
             b.streams.send(NodeId(1), b.number(), "back");
+            deaf->time.advance(kStale);
         };
         stages.push_back(stage([deaf] { return !deaf->deaf; }));
         stages.push_back(stage([&] { return a.batches.size() == b.batches.size(); }));
@@ -187,6 +190,44 @@ TEST_F(PeerStreamsTest, LinkOnWhichNothingComesIsMadeAnew) {
     stages.push_back(stage([&] { return a.batches.size() == 2; }));
     play(std::move(stages));
     EXPECT_TRUE(a.ended.empty() && b.ended.empty());
+}
+
+TEST_F(PeerStreamsTest, ABatchThatIsLateArrivesOnlyIfItsSenderStillHasALease) {
+    const auto send_late = [&] {
+        a.streams.send(NodeId(2), a.number(), "purge");
+        a.streams.set_lease(a.time.now().monotonic);
+        b.time.advance(kStale);
+    };
+    std::uint64_t old_link = 0;
+    int looks = 0;
+    // The receiver reads its link before it looks at the time.
+    const Stage relinked{
+        [&] { return b.last_link != old_link && ++looks > 10; },
+        [&] {
+            EXPECT_TRUE(b.batches.empty());
+            a.streams.set_lease(Milliseconds::max());
+        },
+        {&a}};
+    play(
+        {begun(
+             1,
+             [&] {
+                 old_link = b.last_link;
+                 send_late();
+             }),
+         relinked,
+         stage([&] { return !b.batches.empty(); })});
+    EXPECT_TRUE(a.ended.empty() && b.ended.empty());
+}
+
+TEST_F(PeerStreamsTest, APeerIsUnreachedWhileItEchoesNothingNew) {
+    const auto is_unreached = [&] { return !a.streams.unreached_for(2000).empty(); };
+    const auto is_reached = [&] {
+        a.time.advance(Milliseconds(1));
+        return !is_unreached();
+    };
+    play({begun(1), {is_unreached, [] {}, {&a}}, stage(is_reached)});
+    EXPECT_EQ(a.begun.size(), 1U);
 }
 
 TEST_F(PeerStreamsTest, EndsWhereThereIsNoLinkInTime) {
@@ -220,7 +261,9 @@ TEST_F(PeerStreamsTest, WhoDoesNotDialFindsOutAsSoon) {
     };
     std::uint64_t now_ms = 0;
     const auto ended = [&] {
-        b.streams.probe(++now_ms);
+        ++now_ms;
+        b.time.advance(Milliseconds(1));
+        b.streams.probe();
         return !b.ended.empty();
     };
     play({begun(1, vanish), {ended, [] {}, {}}});
