@@ -161,9 +161,11 @@ TEST_P(ServiceTest, ANewLeaderDestroysNothingThatASlowNodeMayHold) {
     declare(home, "short", amqp::Table().add_long("x-max-length", 3));
     publish_numbers(home, "short", 0, 3);
     client.consume(1, "q", false, "first");
+    pass(300);
+    ASSERT_EQ(deliveries(client).size(), 3U);
     client.consume(1, "short", false, "second");
     pass(300);
-    ASSERT_EQ(deliveries(client).size(), 6U);
+    ASSERT_EQ(deliveries(client).size(), 3U);
     nodes.stall(1, 2);
     hand_over("q", 0, 2);
     SimClient& other = nodes.client(2);

@@ -1,6 +1,7 @@
 // Random histories of clients that await no replies and exit at any byte, under cuts, delays,
-// hangs, crashes, alarms, lost leases and expulsions. No job may go without its result, no conditional
-// deletion may take a confirmed message, and every wait must end when the faults do.
+// hangs, crashes, alarms, lost leases and expulsions. No job may go without its result. No confirmed
+// message may be lost to old bindings, to a conditional deletion, or to a command that has failed.
+// Every wait must end when the faults do.
 #include "broker/core/context/session_state.h"
 #include "broker/core/topology/queue_parameter.h"
 #include "broker/core/topology/topology.h"
@@ -19,6 +20,7 @@ namespace {
 
 constexpr std::size_t kNodes = 3;
 constexpr int kJobs = 150;
+constexpr std::size_t kSpareQueues = 24;
 
 SimClusterOptions options_for(std::uint64_t seed) {
     SimClusterOptions options;
@@ -34,11 +36,17 @@ SimClusterOptions options_for(std::uint64_t seed) {
 }
 
 /// Workers turn "jobs" into "results". Senders publish to an exchange that routes to "brief", which
-/// they delete as empty and declare again, or else to "rest".
+/// they delete as empty and declare again, or else to "rest". They also use the newest binding of
+/// "rest" that is answered, and a spare queue as soon as its one purge or deletion has failed.
 class History {
 public:
     explicit History(std::uint64_t seed) : nodes_(options_for(seed)), random_(seed) {
         for (const char* const name : {"jobs", "results", "rest"}) declare(name);
+        for (std::size_t spare = 0; spare < kSpareQueues; ++spare) {
+            SimClient& client = nodes_.client(pick(kNodes));
+            client.declare_queue(1, spares_.emplace_back(fmt::format("spare{}", spare)));
+            client.drop();
+        }
         SimClient& setup = nodes_.client(0);
         amqp::ExchangeDeclare exchange{.exchange = "in", .type = "fanout", .durable = true};
         exchange.arguments.add_string("alternate-exchange", "amq.fanout");
@@ -62,17 +70,19 @@ public:
         else if (!nodes_.is_frozen(node))
             act(node, clients_.at(node).at(pick(2)));
         nodes_.run(pick(30));
+        read_senders();
     }
 
     void check() {
         heal();
         pass(30'000);
-        for (auto& of_node : clients_) {
-            for (Client& client : of_node) {
-                if (client.link != nullptr) read(client, false);
-                if (client.link != nullptr) client.link->drop();
-            }
-        }
+        const auto finish = [this](Client& client) {
+            client.clearing.clear();
+            if (client.link != nullptr) read(client, false);
+            if (client.link != nullptr) client.link->drop();
+        };
+        std::ranges::for_each(clients_ | std::views::join, finish);
+        std::ranges::for_each(successors_ | std::views::join, finish);
         pass(1000);
         for (std::size_t node = 0; node < kNodes; ++node) check_rest(nodes_.node(node));
         std::set<Bytes> jobs = take("jobs");
@@ -81,8 +91,11 @@ public:
             EXPECT_TRUE(jobs.contains(std::to_string(job)))
                 << "job " << job << " and its result are lost";
         received_.merge(take("rest"));
-        if (nodes_.node(0).core().topology().find_vhost("/")->find_queue("brief") != nullptr)
-            received_.merge(take("brief"));
+        cleared_.emplace_back("brief");
+        for (const Bytes& queue : cleared_) {
+            if (nodes_.node(0).core().topology().find_vhost("/")->find_queue(queue) != nullptr)
+                received_.merge(take(queue));
+        }
         for (const Bytes& body : confirmed_)
             EXPECT_TRUE(received_.contains(body)) << body << " is lost";
     }
@@ -95,11 +108,22 @@ private:
         std::uint16_t publishes_on = 1;
         std::uint64_t published = 0;
         std::map<std::uint64_t, Bytes> unconfirmed;
+        /// It awaits the binding of this key, and the purge or deletion of this queue.
+        Bytes binding;
+        Bytes clearing;
     };
 
     std::size_t pick(std::size_t below) { return random_() % below; }
     void pass(std::size_t milliseconds) {
         nodes_.advance(Milliseconds(static_cast<std::int64_t>(milliseconds)));
+    }
+    /// Clients must notice an error before the faults end.
+    void read_senders() {
+        for (std::size_t node = 0; node < kNodes; ++node) {
+            for (Client& client : clients_.at(node))
+                if (client.link != nullptr && !client.is_worker && !nodes_.is_frozen(node))
+                    read(client, true);
+        }
     }
     void declare(const Bytes& name) {
         amqp::QueueDeclare method{.queue = name, .durable = true};
@@ -149,9 +173,16 @@ private:
                 open.erase(
                     nack->multiple ? open.begin() : open.lower_bound(nack->delivery_tag),
                     open.upper_bound(nack->delivery_tag));
+            } else if (std::holds_alternative<amqp::QueueBindOk>(one.method)) {
+                bound_key_ = std::exchange(client.binding, {});
+            } else if (
+                std::holds_alternative<amqp::QueuePurgeOk>(one.method) ||
+                std::holds_alternative<amqp::QueueDeleteOk>(one.method)) {
+                client.clearing.clear();
             } else if (
                 std::holds_alternative<amqp::ChannelClose>(one.method) ||
                 std::holds_alternative<amqp::ConnectionClose>(one.method)) {
+                if (!client.clearing.empty()) use_after_error(client.clearing);
                 return std::exchange(client.link, nullptr)->drop();
             }
         }
@@ -167,7 +198,7 @@ private:
         }
         if (client.is_worker) return;
         SimClient& link = *client.link;
-        switch (pick(5)) {
+        switch (pick(9)) {
             case 0:
                 link.send(
                     1, amqp::QueueDeclare{.queue = "brief", .durable = true, .no_wait = true});
@@ -180,10 +211,49 @@ private:
                 link.send(
                     1, amqp::QueueDeclare{.queue = "brief", .durable = true, .no_wait = true});
                 return link.send(1, amqp::BasicGet{.queue = "brief"});
+            case 3:
+                if (!client.binding.empty()) return;
+                client.binding = std::to_string(++messages_);
+                return link.send(
+                    1,
+                    amqp::QueueBind{
+                        .queue = "rest", .exchange = "amq.direct", .routing_key = client.binding});
+            case 4:
+                return clear_spare(client);
+            case 5:
+            case 6:
+                return bound_key_.empty() ? void() : publish(client, "amq.direct", bound_key_);
             default:
-                const Bytes body = "message " + std::to_string(++messages_);
-                client.unconfirmed[++client.published] = body;
-                link.publish(1, "in", "", body);
+                return publish(client, "in", "");
+        }
+    }
+
+    void publish(Client& client, ByteView exchange, ByteView key) {
+        const Bytes body = fmt::format("message {} to '{}' with '{}'", ++messages_, exchange, key);
+        client.unconfirmed[++client.published] = body;
+        client.link->publish(1, exchange, key, body);
+    }
+
+    void clear_spare(Client& client) {
+        if (spares_.empty() || !client.clearing.empty()) return;
+        client.clearing = spares_.back();
+        spares_.pop_back();
+        if (pick(2) == 0) return client.link->send(1, amqp::QueuePurge{.queue = client.clearing});
+        client.link->send(1, amqp::QueueDelete{.queue = client.clearing});
+    }
+
+    /// A new client at each node that serves publishes to the queue at once.
+    void use_after_error(const Bytes& queue) {
+        cleared_.push_back(queue);
+        for (std::size_t node = 0; node < kNodes; ++node) {
+            SimBroker& broker = nodes_.node(node);
+            nodes_.run();
+            if (nodes_.is_frozen(node) || !broker.core().is_serving(broker.clock().now())) continue;
+            Client& client = successors_.at(node).emplace_back(&nodes_.client(node));
+            client.link->send(1, amqp::ConfirmSelect{true});
+            client.link->send(
+                1, amqp::QueueDeclare{.queue = queue, .durable = true, .no_wait = true});
+            publish(client, "", queue);
         }
     }
 
@@ -214,6 +284,7 @@ private:
             default:
                 if (absent_) return;
                 clients_.at(node) = {};
+                successors_.at(node).clear();
                 nodes_.crash(node, pick(3));
                 nodes_.run();
                 nodes_.enter_service(node);
@@ -256,6 +327,11 @@ private:
     SimCluster nodes_;
     std::mt19937_64 random_;
     std::array<std::array<Client, 2>, kNodes> clients_;
+    std::array<std::vector<Client>, kNodes> successors_;
+    std::vector<Bytes> spares_;
+    /// The purge or deletion of these spare queues has failed.
+    std::vector<Bytes> cleared_;
+    Bytes bound_key_;
     /// This node is frozen, or cannot reach the leader of the definitions.
     std::optional<std::size_t> absent_;
     int messages_ = 0;
