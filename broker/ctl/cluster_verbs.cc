@@ -170,7 +170,17 @@ int run_recover_cluster(VerbContext& context) {
     if (!context.wants_json() && report->as_object().contains("has_gaps"))
         context.out << "The backup lacks messages of some queues. `leveret verify` lists them.\n";
     const auto failure = report_only ? std::nullopt : start_recovered(context);
-    return failure ? complain(context, *failure) : 0;
+    if (failure) return complain(context, *failure);
+    const auto* const left = report->as_object().if_contains("unconfirmed_nodes");
+    if (left == nullptr || left->as_array().empty()) return 0;
+    return complain(
+        context,
+        {fmt::format(
+             "the backup is restored, but these members have not confirmed that they leave the "
+             "empty cluster: {}. "
+             "On each that does not join, run stop_app, force_reset and start_app",
+             cell_text(*left)),
+         kExitUnavailable});
 }
 
 int run_join_cluster(VerbContext& context) {

@@ -1,5 +1,6 @@
 // The routes behind `leveret ctl recover_cluster`.
 #include "broker/app/routes/node_operations.h"
+#include "broker/core/api/tables.h"
 #include "broker/core/topology/topology.h"
 #include "broker/management/json/json_values.h"
 #include "broker/management/views/quorum_critical.h"
@@ -111,6 +112,14 @@ void recover_cluster(const CallPtr& call) {
         });
 }
 
+/// The wills and sessions of MQTT are no messages, and devices store them again when they connect.
+bool has_had_messages(const QueueEntry& queue) {
+    const QueueRecord* const record = queue.record();
+    return queue.name != ByteView(kSessionTable) &&
+           ((record != nullptr && record->next_seq() > 1) ||
+            (queue.here != nullptr && queue.here->order.next_seq() > 1));
+}
+
 /// Returns why a backup must not replace this node's data, or an empty string.
 std::string why_not_blank(const CallPtr& call) {
     const std::optional<ClusterStatus> cluster = node_of(call).cluster_status();
@@ -118,20 +127,25 @@ std::string why_not_blank(const CallPtr& call) {
         return "this broker is not configured for a cluster. Stop it, and replace its data "
                "directory with the backup";
     if (cluster->removed) return "this node was removed from its cluster. Reset it first";
-    bool has_queues = false;
-    call->topology().for_each_entry([&](const QueueEntry&) { has_queues = true; });
-    return has_queues ? "this node has queues or delaying exchanges. Restore the backup on a blank "
-                        "node, or on a cluster without queues"
-                      : "";
+    const QueueEntry* used = nullptr;
+    call->topology().for_each_entry([&](const QueueEntry& queue) {
+        if (has_had_messages(queue)) used = &queue;
+    });
+    if (used == nullptr) return "";
+    return fmt::format(
+        "this node has queues that have got messages, such as {}. Delete them first, or restore "
+        "the backup on a blank node",
+        string_field(describe_queue(*used), "readable_name"));
 }
 
-/// Another member restores a backup, so this one gives up the empty cluster. Without the ID of the
-/// new cluster, it only says whether it would.
+/// Another member restores a backup. Without the ID of the new cluster, this node only says whether
+/// it may give up its data. With the ID, the restore is decided, and it does so.
 void yield_to_restore(const CallPtr& call) {
-    if (const std::string refusal = why_not_blank(call); !refusal.empty())
-        return call->unavailable(refusal);
     const auto id = parse_number<std::uint64_t>(string_field(call->body, "cluster"), 16);
-    if (!id) return call->done(204);
+    if (!id) {
+        const std::string refusal = why_not_blank(call);
+        return refusal.empty() ? call->done(204) : call->unavailable(refusal);
+    }
     const NodeContext& node = node_of(call);
     const Result<void> marked = mark_cluster_recovery(
         node.config.data_dir, RecoverFrom::other_node, cluster::ClusterId{*id});
@@ -169,7 +183,7 @@ void commit_restore(
     const CallPtr& call, const std::filesystem::path& backup,
     const std::vector<MemberSaid>& replies) {
     const NodeContext& node = node_of(call);
-    // Queues may have been declared while the backup was copied.
+    // Messages may have arrived while the backup was copied.
     if (const std::string refusal = why_not_all_blank(call, replies); !refusal.empty()) {
         discard_staged_backup(node.config.data_dir);
         return call->unavailable(refusal);
@@ -183,11 +197,14 @@ void commit_restore(
         mark_cluster_recovery(node.config.data_dir, RecoverFrom::backup, id);
     if (marked.has_error()) return call->internal_error(marked.error().message);
     node.log.log(LogLevel::warning, "cluster: recover_cluster restores {}", backup.string());
-    // A member may restart before its answer is sent.
-    ask_to_yield(call, {{"cluster", to_text(id)}}, [call, report](const auto& /*replies*/) {
-        call->value(report);
+    const auto finish = [call, report](const std::vector<MemberSaid>& answers) mutable {
+        boost::json::array& unconfirmed = report["unconfirmed_nodes"].emplace_array();
+        for (const MemberSaid& one : answers)
+            if (!one.told || one.told->code != 204) unconfirmed.push_back(json_text(one.node));
+        call->value(std::move(report));
         node_of(call).options.on_restart_requested();
-    });
+    };
+    ask_to_yield(call, {{"cluster", to_text(id)}}, finish);
 }
 
 void restore_cluster(const CallPtr& call) {

@@ -110,6 +110,14 @@ class RestoreFromBackupTest(OperateCase):
         self.assertIn("does not answer", self.ctl(second, *restore, code=69))
         new.start([third])
         third.await_ready()
+        channel = self.connect(third).channel()
+        channel.confirm_delivery()
+        for queue in ("unused", "used"):
+            channel.queue_declare(queue)
+        channel.basic_publish("", "used", b"new")
+        self.assertIn("'used'", self.ctl(second, *restore, code=69))
+        channel.queue_delete("used")
+        channel.queue_declare("q", durable=True)
         self.assertIn("would leave", self.ctl(second, *restore, "--report-only"))
 
         self.ctl(second, *restore)
