@@ -344,8 +344,15 @@ std::string cluster_obstacle(
         return "this node does not reach a majority of its cluster, or the cluster's leader";
     if (reaches_no_queue_leader(topology))
         return "this node does not reach the leader of any replicated queue";
-    if (!is_serving) return "this node is not in service, and waits for the other members";
-    return {};
+    if (is_serving) return {};
+    std::string text = "this node is not in service, and waits for the other members";
+    for (const cluster::NodeId id : cluster.others) {
+        const auto node =
+            std::ranges::find(cluster.nodes, cluster::to_text(id), &ClusterStatus::Node::id);
+        if (node != cluster.nodes.end() && !std::ranges::contains(cluster.links, id))
+            text += fmt::format("; it does not reach {}", node->name);
+    }
+    return text;
 }
 
 /// A node that returns with an empty disk is a new member. Its predecessor keeps its vote and its

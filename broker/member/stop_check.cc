@@ -1,5 +1,6 @@
 #include "broker/member/stop_check.h"
 
+#include "broker/core/definitions/service_list.h"
 #include "broker/core/replication/queue_migration.h"
 #include "broker/core/topology/replicate_parameter.h"
 #include "broker/management/views/leader_balance.h"
@@ -62,12 +63,14 @@ void StopCheck::run(std::vector<MemberFacts> cluster, Done done) {
     const auto check = std::make_shared<Check>();
     check->cluster = std::move(cluster);
     check->done = std::move(done);
+    // The nodes in service reach each other.
+    const ServiceList in_service = nodes_in_service(core_.topology());
     for (const ShardStatus& own : core_.shard_status()) {
         // The end of a leader's log may hold the promotion of a new replica.
         const auto index = own.state == cluster::GroupState::leader ? own.last : own.committed;
         for (const ShardPlace::Member& member : core_.topology().shards().at(own.shard).members) {
             if (member.id == members_.self || member.part == ShardPart::left) continue;
-            if (!member.votes || !member.online) continue;
+            if (!member.votes || !member.online || !in_service.contains(member.id)) continue;
             ++check->open_probes;
             probe(check, {own.shard, member.id, index.value(), kStopProbeAttempts});
         }

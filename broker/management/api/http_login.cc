@@ -22,8 +22,8 @@ void log_in(
     if (!authenticator.has_current_users())
         return done(
             {std::nullopt,
-             "this node does not reach a majority of its cluster, and cannot check a login. Use "
-             "`leveret ctl` on its machine",
+             "this node does not reach a majority of its cluster or one of its serving members, "
+             "and cannot check a login. Run `leveret ctl node_health_check` on its machine",
              true});
     const std::optional<std::string_view> token = bearer_token(request);
     const auto credentials = token ? http::Credentials{"", std::string(*token)}

@@ -174,6 +174,8 @@ class CutLinkTest(OperateCase):
             for node in (staying, beside):
                 until(lambda node=node: serves(node), f"node {node.number} serves all queues")
                 self.assertFalse(is_expelled(node))
+            until(lambda beside=beside: cluster.ctl(
+                beside, "check_if_node_is_quorum_critical").returncode, "the third node is needed")
             network.repair()
             for node in pair:
                 until(lambda node=node: serves(node), f"node {node.number} serves all queues")
