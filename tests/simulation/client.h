@@ -41,6 +41,10 @@ public:
     void on_connection_lost() {
         while (!in_flight_.empty()) on_failed(*in_flight_.begin());
     }
+    /// The client sends its unconfirmed messages again by itself.
+    void on_sent_again() {
+        for (const std::uint64_t number : in_flight_) ledger_.sent(number);
+    }
     bool awaits_confirms() const { return !in_flight_.empty(); }
     bool is_done() const {
         return in_flight_.empty() && unsent_.empty() && ledger_.entries().size() >= limit;

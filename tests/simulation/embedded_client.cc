@@ -35,6 +35,7 @@ protected:
     /// The node's loop calls these two.
     virtual void on_new_engine() = 0;
     virtual void act() = 0;
+    virtual void on_connection_lost() {}
 
     api::Engine& engine() { return *engine_; }
 
@@ -51,7 +52,10 @@ private:
         leveret::ClientOptions options;
         options.connect_in_background = true;
         const auto ignore = [](const auto&) {};
-        engine_.emplace(*host_, options, api::Engine::Events{ignore, ignore, ignore});
+        const auto on_connection = [this](const auto& error) {
+            if (error) on_connection_lost();
+        };
+        engine_.emplace(*host_, options, api::Engine::Events{ignore, on_connection, ignore});
         (void)host_->start([this] { engine_->end({"the node ends", api::ErrorCode::closed}); });
         engine_->connect(ignore);
         on_new_engine();
@@ -92,6 +96,7 @@ private:
         publisher_ = std::make_shared<api::Publisher>(engine(), [](std::size_t) {});
         engine().add(publisher_);
     }
+    void on_connection_lost() override { flow_.outbox.on_sent_again(); }
     void act() override {
         const std::optional<std::uint64_t> number = flow_.outbox.take();
         if (!number) return;
