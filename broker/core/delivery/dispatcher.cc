@@ -21,6 +21,14 @@ constexpr int kRunsMax = 16;
 /// Every delayed message is due by this time, in milliseconds.
 constexpr std::uint64_t kEndOfTime = std::uint64_t{1} << 62;
 
+/// A new leader's first delivery would exclude the single active consumer of a node that has yet
+/// to report. That consumer is known by its earlier deliveries.
+bool awaits_active_consumer(const CoreContext& core, const Queue& queue) {
+    if (!queue.entry.settings.single_active_consumer || queue.consumers.empty()) return false;
+    return queue.consumers.all().front()->unacked.next_index() == 0 &&
+           core.unreported_shards.contains(queue.entry.home);
+}
+
 }  // namespace
 
 void Dispatcher::begin_turn() {
@@ -126,6 +134,8 @@ void Dispatcher::open(Queue& queue) {
 
 [[gnu::flatten]] void Dispatcher::deliver(Queue& queue) {
     if (queue.paused || !may_deliver(queue) || is_held_back(queue)) return;
+    if (awaits_active_consumer(core_, queue)) [[unlikely]]
+        return;
     const bool has_limit = queue.entry.settings.delivery_limit.has_value();
     while (queue.order.has_first()) {
         const bool is_retry = has_limit && queue.order.first().delivered;

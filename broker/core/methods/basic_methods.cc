@@ -78,6 +78,15 @@ Done check_not_stopped(const CoreContext& core, const Queue& queue) {
             queue.entry.vhost->name()));
 }
 
+/// Returns the consumer's queue if it would exclude those of a node that has yet to report them.
+Queue* may_exclude_unreported(
+    const CoreContext& core, const ChannelState& channel, const amqp::BasicConsume& method) {
+    if (!method.exclusive) return nullptr;
+    const QueueEntry* const entry = channel.session->vhost->find_queue(
+        method.queue.empty() ? channel.last_queue : method.queue);
+    return entry && core.unreported_shards.contains(entry->home) ? entry->here.get() : nullptr;
+}
+
 }  // namespace
 
 void BasicMethods::free_slot(ChannelState& channel, ConsumerSlot slot) {
@@ -88,6 +97,8 @@ void BasicMethods::free_slot(ChannelState& channel, ConsumerSlot slot) {
 }
 
 void BasicMethods::perform(ChannelState& channel, Consume& command) {
+    if (Queue* const queue = may_exclude_unreported(core_, channel, *command.method))
+        return sessions_.wait_for_queue(channel, *queue, std::move(command));
     free_slot(channel, command.slot);
     if (channel.remote) channel.remote->pending_acks.forget_slot(command.slot);
     forget_ids_of_slot(channel, command.slot);

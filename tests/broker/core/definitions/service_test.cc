@@ -183,6 +183,57 @@ TEST_P(ServiceTest, ANewLeaderDestroysNothingThatASlowNodeMayHold) {
     EXPECT_EQ(rest(), numbers(0, 3));
 }
 
+TEST_P(ServiceTest, TheSingleActiveConsumerOfASlowNodeStaysActive) {
+    declare(home, "single", amqp::Table().add_bool("x-single-active-consumer", true));
+    client.consume(1, "single", false);
+    SimClient& standby = nodes.client(2);
+    standby.consume(1, "single", false);
+    publish_numbers(home, "single", 0, 1);
+    pass(300);
+    ASSERT_EQ(client.take_bodies(), numbers(0, 1));
+    nodes.stall(1, 2);
+    hand_over("single", 0, 2);
+    standby.publish(1, "", "single", "next");
+    pass(2000);
+    EXPECT_TRUE(standby.take_all().empty());
+    nodes.unstall_all();
+    pass(100);
+    EXPECT_EQ(client.take_bodies(), std::vector<Bytes>{"next"});
+    EXPECT_TRUE(standby.take_all().empty());
+}
+
+TEST_P(ServiceTest, ASingleActiveConsumerThatHasReportedWaitsForNoOtherNode) {
+    declare(home, "single", amqp::Table().add_bool("x-single-active-consumer", true));
+    SimClient& active = nodes.client(2);
+    active.consume(1, "single", false);
+    publish_numbers(home, "single", 0, 1);
+    pass(300);
+    ASSERT_EQ(active.take_bodies(), numbers(0, 1));
+    nodes.stall(1, 2);
+    hand_over("single", 0, 2);
+    active.publish(1, "", "single", "next");
+    pass(100);
+    EXPECT_EQ(active.take_bodies(), std::vector<Bytes>{"next"});
+}
+
+TEST_P(ServiceTest, TheExclusiveConsumerOfASlowNodeKeepsItsQueue) {
+    const amqp::BasicConsume exclusive{.queue = "q", .consumer_tag = "c", .exclusive = true};
+    client.send(1, exclusive);
+    pass(300);
+    client.expect<amqp::BasicConsumeOk>();
+    ASSERT_EQ(client.take_bodies(), numbers(0, 3));
+    nodes.stall(1, 2);
+    hand_over("q", 0, 2);
+    SimClient& rival = nodes.client(2);
+    rival.send(1, exclusive);
+    pass(2000);
+    EXPECT_TRUE(rival.take_all().empty());
+    nodes.unstall_all();
+    pass(100);
+    EXPECT_EQ(rival.expect<amqp::ChannelClose>().reply_code, 403);
+    EXPECT_TRUE(client.take_all().empty());
+}
+
 TEST_P(ServiceTest, ANodeThatNobodyHasExpelledKeepsItsQueuesThatAreNotDurable) {
     client.declare_queue(1, "own", false);
     client.publish(1, "", "own", "kept");
