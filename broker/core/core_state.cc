@@ -315,12 +315,11 @@ void CoreState::begin_stop(Time now) {
             if (!session || session->closing) continue;
             session->ended_by = EndedBy::broker;
             core_.effects(session->lane)
-                .push_back(
-                    SessionFailed{
-                        session->id,
-                        amqp::AmqpError{
-                            amqp::ReplyCode::connection_forced,
-                            "broker forced connection closure with reason 'shutdown'"}});
+                .push_back(SessionFailed{
+                    session->id,
+                    amqp::AmqpError{
+                        amqp::ReplyCode::connection_forced,
+                        "broker forced connection closure with reason 'shutdown'"}});
         }
     }
     forwarded_sessions_.end_guests();

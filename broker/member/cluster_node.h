@@ -39,8 +39,8 @@ public:
     ClusterNode node() const;
     bool may_hold_definitions() const;
     void start(ClusterHooks hooks, FatalHandler on_fatal);
-    void propose(std::vector<ProposalRequest> proposals);  // any thread
-    void provide_state(std::uint64_t index, Bytes state);  // any thread
+    void propose(std::vector<ProposalRequest> proposals);                             // any thread
+    void provide_state(std::uint64_t index, Bytes state);                             // any thread
     /// Only the core's thread may use the result.
     PeerStreams& streams() { return queue_links_->streams(); }
     void send(std::vector<StreamBatch> batches);                                      // the core's

@@ -570,16 +570,15 @@ void Topology::append_definitions(ByteView vhost, std::vector<MetadataCommand>& 
     for (const bool of_operator : {false, true}) {
         for (const auto& [policy_name, policy] :
              of_operator ? all.operator_policies : all.policies) {
-            out.push_back(
-                PutPolicy{
-                    name,
-                    policy_name,
-                    of_operator,
-                    policy.pattern,
-                    policy.apply_to,
-                    policy.priority,
-                    policy.definition,
-                    policy.needs_all_keys});
+            out.push_back(PutPolicy{
+                name,
+                policy_name,
+                of_operator,
+                policy.pattern,
+                policy.apply_to,
+                policy.priority,
+                policy.definition,
+                policy.needs_all_keys});
         }
     }
 }

@@ -13,7 +13,7 @@ namespace json = boost::json;
 
 struct Number {
     std::string_view key;
-    std::uint64_t NodeFacts::* member;
+    std::uint64_t NodeFacts::*member;
 };
 constexpr Number kNumbers[] = {
     {"uptime", &NodeFacts::uptime_ms},
