@@ -233,7 +233,10 @@ def main() -> None:
     default = str(HERE.parent / "build/release/bin/leveret")
     parser.add_argument("--leveret", default=default)
     parser.add_argument("--single", default=default)
-    parser.add_argument("--against", metavar="PATH", help="adds a cluster of another build")
+    parser.add_argument("--set", metavar="KEY=VALUE", action="append", default=[],
+                        help="a setting of the cluster of --leveret")
+    parser.add_argument("--against", metavar="PATH", action="append", default=[],
+                        help="adds a cluster of this build, with default settings")
     parser.add_argument("--rabbitmq", nargs="?", const="/usr/lib/rabbitmq/bin", metavar="DIR",
                         help="adds a quorum queue; DIR is a conda prefix, by default Debian's")
     parser.add_argument("--data-dir", type=Path, help="/dev/shm excludes the disk")
@@ -250,10 +253,11 @@ def main() -> None:
             prefix="leveret-replicated-", dir=options.data_dir) as scratch:
         contenders: list[Any] = [
             SingleNode(Path(scratch, "alone"), options.single),
-            LeveretNodes(Path(scratch), options.leveret)]
-        if options.against:
-            Path(scratch, "other").mkdir()
-            contenders.append(LeveretNodes(Path(scratch, "other"), options.against, "other"))
+            LeveretNodes(Path(scratch), options.leveret, "replicated", options.set)]
+        for number, binary in enumerate(options.against, 1):
+            folder = Path(scratch, f"other {number}")
+            folder.mkdir()
+            contenders.append(LeveretNodes(folder, binary, folder.name, []))
         if options.rabbitmq:
             contenders.append(RabbitMqNodes(Path(scratch), options.rabbitmq))
         try:

@@ -86,13 +86,14 @@ class SingleNode(Nodes):
 
 
 class LeveretNodes(Nodes):
-    def __init__(self, scratch: Path, binary: str, name: str = "replicated") -> None:
+    def __init__(self, scratch: Path, binary: str, name: str, settings: list[str]) -> None:
         self.name = name
         self.cluster = cluster_nodes.Cluster(
             scratch, 3, hint=3, replicate="durable")
         self.binary = binary
         for node in self.cluster.nodes:
-            node.binary = binary
+            node.binary = node.ctl_binary = binary
+            node.settings = settings
 
     def start(self) -> None:
         self.cluster.start()
