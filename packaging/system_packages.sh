@@ -59,7 +59,7 @@ readonly test_packages=("${client_packages[@]}" "${service_packages[@]}" "${brow
 readonly package_packages=(python3 dpkg-dev lintian "${java_packages[@]}")
 readonly fuzz_packages=(clang-22 libclang-rt-22-dev llvm-22)
 readonly lint_packages=(
-    git clang-format-22 clang-tidy-22 flake8 mypy shellcheck python3-pytest nodejs golang-go
+    git clang-22 clang-format-22 clang-tidy-22 flake8 mypy shellcheck python3-pytest nodejs golang-go
 )
 readonly arm64_packages=(clang-22 g++-aarch64-linux-gnu qemu-user)
 

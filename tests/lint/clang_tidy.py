@@ -2,7 +2,7 @@
 
 clang-tidy spends most of its time on parsing the same headers, so one translation unit per module
 is several times faster than one per file. A module is a folder with a CMakeLists.txt, together
-with its subfolders.
+with its subfolders. The standard headers that all units read are precompiled.
 
 A unit that passes leaves an empty file in the folder `clang-tidy` of $LEVERET_CACHE, or else of the
 build folder. Its name is a digest of all that the result depends on, without the checkout's path.
@@ -13,7 +13,6 @@ import json
 import os
 import re
 import shlex
-import shutil
 import subprocess
 from collections import defaultdict
 from concurrent.futures import ThreadPoolExecutor
@@ -23,7 +22,10 @@ from pathlib import Path
 # `./dev lint` configures this folder with a compile command for each source file.
 BUILD = "build/lint"
 # Version 22 skips the system's headers, and so needs a quarter of the time of earlier ones.
-PROGRAM = "clang-tidy-22" if shutil.which("clang-tidy-22") else "clang-tidy"
+PROGRAM = "clang-tidy-22"
+COMPILER = "clang++-22"
+COMMON_HEADERS = f"{BUILD}/CMakeFiles/leveret_common_headers.dir/cmake_pch.hxx"
+PRECOMPILED = f"{BUILD}/units/common.pch"
 INCLUDE = re.compile(r'^\s*#\s*include\s+["<]([^">]+)[">]', re.M)
 # A file that defines one of these functions cannot share a translation unit.
 ENTRY_POINT = re.compile(r"\bint (main|LLVMFuzzerTestOneInput)\(")
@@ -91,28 +93,46 @@ def digest_of(root: Path, unit: Unit, invocation: bytes) -> str:
     return digest.hexdigest()
 
 
-def check_unit(root: Path, unit: Unit, tools: bytes) -> str:
-    """Returns the findings, or nothing if the unit passes."""
-    is_c = unit.name.endswith(".c")
-    source = root / BUILD / "units" / (unit.name.replace("/", "-") + (".c" if is_c else ".cc"))
+def source_of(root: Path, unit: Unit) -> Path:
+    suffix = ".c" if unit.name.endswith(".c") else ".cc"
+    return root / BUILD / "units" / (unit.name.replace("/", "-") + suffix)
+
+
+def command_of(root: Path, unit: Unit) -> list[str]:
+    language = (["-std=c23"] if unit.name.endswith(".c")
+                else ["-std=c++23", "-include-pch", str(root / PRECOMPILED)])
     # Findings in other files are dropped: such a file is exempt, or another unit reports it.
     only = json.dumps([{"name": f"/{file}"} for file in unit.files])
-    command = [PROGRAM, "--quiet", f"--config-file={root / '.clang-tidy'}",
-               f"--line-filter={only}", str(source), "--",
-               "-std=c23" if is_c else "-std=c++23", "-w", "-ferror-limit=0", *unit.options]
-    invocation = tools + json.dumps(command).replace(str(root), "").encode()
+    return [PROGRAM, "--quiet", f"--config-file={root / '.clang-tidy'}",
+            f"--line-filter={only}", str(source_of(root, unit)), "--",
+            *language, "-w", "-ferror-limit=0", *unit.options]
+
+
+def mark_of(root: Path, unit: Unit, tools: bytes) -> Path:
+    """Returns the file that exists if the unit has passed as it is now."""
+    invocation = tools + json.dumps(command_of(root, unit)).replace(str(root), "").encode()
     cache = Path(os.environ.get("LEVERET_CACHE") or root / BUILD) / "clang-tidy"
-    passed = cache / digest_of(root, unit, invocation)
-    if passed.exists():
-        return ""
-    source.parent.mkdir(exist_ok=True)
-    source.write_text("".join(f'#include "{root / file}"\n' for file in unit.files))
-    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    return cache / digest_of(root, unit, invocation)
+
+
+def precompile(root: Path) -> None:
+    (root / PRECOMPILED).parent.mkdir(exist_ok=True)
+    header = root / COMMON_HEADERS
+    subprocess.run([COMPILER, "-std=c++23", "-w", "-fpch-instantiate-templates",
+                    *read_options(root)[module_of(header)],
+                    "-x", "c++-header", header, "-o", root / PRECOMPILED], check=True)
+
+
+def check_unit(root: Path, unit: Unit, tools: bytes) -> str:
+    """Returns the findings, or nothing if the unit passes."""
+    passed = mark_of(root, unit, tools)
+    source_of(root, unit).write_text("".join(f'#include "{root / file}"\n' for file in unit.files))
+    done = subprocess.run(command_of(root, unit), capture_output=True, text=True, check=False)
     if done.returncode != 0:
         return f"clang-tidy fails on {unit.name}:\n{done.stdout}{done.stderr}"
     # If a file was saved meanwhile, it is unknown which of its versions has passed.
-    if passed.name == digest_of(root, unit, invocation):
-        cache.mkdir(parents=True, exist_ok=True)
+    if passed == mark_of(root, unit, tools):
+        passed.parent.mkdir(parents=True, exist_ok=True)
         passed.touch()
     return ""
 
@@ -130,6 +150,9 @@ def run(root: Path, files: list[str]) -> bool:
     tools = tool_versions()
     # The largest units start first, so that no core waits for a late one.
     units = sorted(make_units(root, files), key=lambda unit: -len(unit.files))
+    units = [unit for unit in units if not mark_of(root, unit, tools).exists()]
+    if units:
+        precompile(root)
     clean = True
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
         for findings in pool.map(lambda unit: check_unit(root, unit, tools), units):

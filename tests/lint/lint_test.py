@@ -9,6 +9,7 @@ import tempfile
 import unittest
 from pathlib import Path
 
+import clang_tidy
 import files
 
 HERE = Path(__file__).resolve().parent
@@ -36,6 +37,7 @@ class Linters(CheckoutCase):
         self.cache = self.root / "build" / "cache"
         self.write("build/lint/compile_commands.json", json.dumps(
             [{"file": f"{self.root}/broker/a.cc", "command": f"c++ -I{self.root} -c a.cc"}]))
+        self.write(clang_tidy.COMMON_HEADERS, "")
         self.write("broker/tsconfig.json", json.dumps(
             {"extends": str(HERE / "tsconfig.base.json"), "include": ["*.js"]}))
 

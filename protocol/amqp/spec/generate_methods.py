@@ -242,7 +242,6 @@ Method& Method::operator=(const Method& other) { return *this = Method(other); }
 Method& Method::operator=(Method&& other) noexcept = default;
 Method::~Method() = default;
 
-// NOLINTNEXTLINE(readability-function-size): It has one line per method.
 AmqpResult<Method> decode_method(ByteView payload) {
     ByteReader in(payload);
     const std::uint16_t class_id = in.u16();
