@@ -143,7 +143,7 @@ endfunction()
 # leveret_parsers(TARGET...): these libraries parse bytes from clients, other nodes or the disk. They
 # keep UBSan's null and alignment checks where the preset omits those for speed.
 function(leveret_parsers)
-    if(CMAKE_CXX_FLAGS MATCHES "-fno-sanitize=null")
+    if(LEVERET_CI_SANITIZER STREQUAL "asan")
         foreach(target IN LISTS ARGN)
             if(TARGET ${target})
                 target_compile_options(${target} PRIVATE -fsanitize=null,alignment -fno-sanitize-recover=all)
@@ -184,7 +184,7 @@ function(leveret_library name)
             target_precompile_headers(${target} REUSE_FROM leveret_common_headers)
         endif()
         # The preset asan-fast, which CI uses, puts little load on a whole broker.
-        if(CMAKE_CXX_FLAGS MATCHES "-fno-sanitize=null")
+        if(LEVERET_CI_SANITIZER STREQUAL "asan")
             leveret_skip_optimiser(${target})
         endif()
     endforeach()

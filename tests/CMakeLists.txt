@@ -1,4 +1,5 @@
 include(GoogleTest)
+include(${CMAKE_CURRENT_SOURCE_DIR}/runner/sanitizers.cmake)
 include(${CMAKE_CURRENT_SOURCE_DIR}/runner/register.cmake)
 include(${CMAKE_CURRENT_SOURCE_DIR}/fuzz/leveret_fuzz.cmake)
 
@@ -9,3 +10,6 @@ foreach(folder protocol storage cluster broker simulation fuzz tidy lint runner 
 endforeach()
 
 leveret_write_test_index()
+if(LEVERET_CI_SANITIZER)
+    leveret_borrow_objects(${LEVERET_CI_SANITIZER} ${PROJECT_SOURCE_DIR})
+endif()

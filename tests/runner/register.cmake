@@ -6,31 +6,6 @@
 
 add_custom_target(quick_tests)  # The tests labelled `quick` need these programs.
 
-# CI runs these programs again under a sanitizer, and all fuzz targets under ASan. Each sanitizer
-# needs a build of its own. `./dev asan` and `./dev tsan` run all programs.
-set(leveret_asan_programs
-    protocol_test http_codec_test storage_test journal_test cluster_transport_test
-    core_behaviour_test core_cluster_test amqp_test mqtt_test leveret_sqs_test leveret_net_test
-    leveret_client_test pipeline)
-set(leveret_tsan_programs journal_test leveret_net_test)
-foreach(sanitizer asan tsan)
-    add_custom_target(${sanitizer}_tests)
-    add_dependencies(${sanitizer}_tests ${leveret_${sanitizer}_programs})
-endforeach()
-# The test of the pipeline reads its queues with `leveret inspect`.
-add_dependencies(asan_tests fuzz_targets leveret)
-
-# leveret_sanitizer_labels(OUT PROGRAM): sets OUT to the sanitizers whose lists have the program.
-function(leveret_sanitizer_labels out program)
-    set(found "")
-    foreach(sanitizer asan tsan)
-        if(program IN_LIST leveret_${sanitizer}_programs)
-            list(APPEND found ${sanitizer})
-        endif()
-    endforeach()
-    set(${out} ${found} PARENT_SCOPE)
-endfunction()
-
 # The tests of packages and of embedding need everything that is installed.
 set(leveret_products leveret)
 if(LEVERET_SHARED)
@@ -111,11 +86,6 @@ function(leveret_test name)
     leveret_sanitizer_labels(sanitizers ${name})
     set(labels ${areas} ${ARG_LABELS} ${sanitizers} unit)
     gtest_discover_tests(${name} NO_PRETTY_VALUES DISCOVERY_TIMEOUT 600)
-    # Only the preset asan-fast, which CI uses, has batches.
-    set(has_batch 0)
-    if(CMAKE_CXX_FLAGS MATCHES "-fno-sanitize=null")
-        set(has_batch 1)
-    endif()
     # gtest_discover_tests() can set neither several labels nor a property of a single case.
     set(script ${CMAKE_CURRENT_BINARY_DIR}/${name}_properties.cmake)
     configure_file(${CMAKE_CURRENT_FUNCTION_LIST_DIR}/properties.cmake.in ${script} @ONLY)

@@ -61,12 +61,12 @@ finish_background() {
     trap - EXIT
 }
 
-# CI's sanitized programs: `./dev build-sanitized`.
+# CI's sanitized programs: `./dev build-sanitized`. They take objects from the release build.
 build_sanitized() {
     configure asan-fast
     compile asan-fast asan_tests
-    configure tsan
-    compile tsan tsan_tests
+    configure tsan-fast
+    compile tsan-fast tsan_tests
 }
 
 # selects_tests CTEST-OPTION...: succeeds if the options contain -R or -L.
@@ -113,5 +113,5 @@ run_other_tests() {
     run_ctest asan asan-fast --label-regex '^whole$' --label-regex '^asan$' "$@"
     say "the journal and the network threads under TSan"
     without_aslr
-    run_ctest tsan tsan --label-regex '^tsan$' "$@"
+    run_ctest tsan tsan-fast --label-regex '^tsan$' "$@"
 }
