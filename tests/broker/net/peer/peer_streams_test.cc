@@ -177,7 +177,9 @@ TEST_F(PeerStreamsTest, GoesOnOverTheNextLink) {
 
 TEST_F(PeerStreamsTest, LinkOnWhichNothingComesIsMadeAnew) {
     std::vector<Stage> stages{begun(1)};
+    std::size_t sent = 0;
     for (StreamingNode* const deaf : {&a, &b}) {
+        ++sent;
         stages.back().then = [this, deaf] {
             deaf->deaf = true;
             a.streams.send(NodeId(2), a.number(), "there");
@@ -185,9 +187,9 @@ TEST_F(PeerStreamsTest, LinkOnWhichNothingComesIsMadeAnew) {
             deaf->time.advance(kStale);
         };
         stages.push_back(stage([deaf] { return !deaf->deaf; }));
-        stages.push_back(stage([&] { return a.batches.size() == b.batches.size(); }));
+        stages.push_back(
+            stage([this, sent] { return a.batches.size() == sent && b.batches.size() == sent; }));
     }
-    stages.push_back(stage([&] { return a.batches.size() == 2; }));
     play(std::move(stages));
     EXPECT_TRUE(a.ended.empty() && b.ended.empty());
 }
