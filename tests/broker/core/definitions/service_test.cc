@@ -95,6 +95,17 @@ TEST_P(ServiceTest, AChangeThatHasFailedNeverApplies) {
     EXPECT_EQ(nodes.client(0).get(1, "q").value().body, "0");
 }
 
+TEST_P(ServiceTest, AChangeAtTheEndOfTheLeaseEndsWithItsConnection) {
+    nodes.hold_metadata(0, true);
+    pass(2500);
+    home.send(1, amqp::QueueDelete{.queue = "q"});
+    pass(7600);
+    expect_cut_off(home);
+    nodes.hold_metadata(0, false);
+    pass(1000);
+    EXPECT_EQ(nodes.client(0).get(1, "q").value().body, "0");
+}
+
 TEST_P(ServiceTest, AForwardedCommandThatHasFailedNeverRuns) {
     nodes.stall(1, 0);
     client.send(1, amqp::QueuePurge{.queue = "q"});
