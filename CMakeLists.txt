@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 4.4)
-project(leveret VERSION 0.6.0 LANGUAGES C CXX)
+project(leveret VERSION 0.7.0 LANGUAGES C CXX)
 
 set(CMAKE_C_STANDARD 23)
 set(CMAKE_CXX_STANDARD 23)

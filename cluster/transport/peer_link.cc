@@ -18,7 +18,7 @@ namespace {
 
 constexpr ByteView kMagic = "LVRT";
 /// A release that changes any message between nodes raises this, so that nothing else has to.
-constexpr std::uint8_t kVersion = 2;
+constexpr std::uint8_t kVersion = 3;
 constexpr std::size_t kProofBytes = 32;
 constexpr std::size_t kFrameHeaderBytes = 5;
 

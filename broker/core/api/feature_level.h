@@ -13,9 +13,10 @@ enum class FeatureLevel : std::uint8_t {
     v0_4,
     v0_5,
     v0_6,
+    v0_7,
 };
 
 /// This is the level of the entries that this build writes.
-inline constexpr FeatureLevel kFeatureLevel = FeatureLevel::v0_6;
+inline constexpr FeatureLevel kFeatureLevel = FeatureLevel::v0_7;
 
 }  // namespace lvt::broker

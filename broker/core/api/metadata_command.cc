@@ -12,7 +12,7 @@ namespace lvt::broker {
 namespace {
 
 /// A command is written in the first version that knows all that it says.
-constexpr std::uint8_t kFormatVersionMax = 6;
+constexpr std::uint8_t kFormatVersionMax = 7;
 
 /// Each level after v0_3 has a version of its own. An earlier release then reports that the data is
 /// too new, whereas it would take an unknown level for damage and set the data aside.

@@ -14,7 +14,7 @@ from leveret_broker import needs_own_broker
 from polling import await_true
 
 # A node's greeting without TLS: magic, version, verdict, name, challenge.
-GREETING = b"LVRT\x02\0\0" + bytes(range(16))
+GREETING = b"LVRT\x03\0\0" + bytes(range(16))
 NOT_ENCRYPTED = 4
 
 

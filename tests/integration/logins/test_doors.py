@@ -384,7 +384,7 @@ class PortForNodes(ManagementCase):
         )
         self.addCleanup(client.close)
         client.sendall(
-            b"LVRT\x02\x00" + bytes([len(name)]) + name + self.nonce
+            b"LVRT\x03\x00" + bytes([len(name)]) + name + self.nonce
         )
         return client
 
@@ -402,7 +402,7 @@ class PortForNodes(ManagementCase):
         for wrong in (b"", b"guest", b"s3cret "):
             self.assertEqual(b"\x03", self.verdict(wrong))
         other = self.greet(b"x\n2026-01-01 00:00:00 [error] forged")
-        self.assertEqual(b"LVRT\x02\x02", other.recv(6))
+        self.assertEqual(b"LVRT\x03\x02", other.recv(6))
         self.broker.await_log("x\\n2026-01-01 00:00:00 [error] forged")
         self.assertNotIn(
             "\n2026-01-01 00:00:00 [error] forged", self.broker.log_text()

@@ -151,7 +151,7 @@ TEST(PeerTransport, AStrangersNameBeginsNoLineOfTheLogAndFillsItNot) {
     };
     const auto greet = [&](const std::string& name) {
         ClientSocket stranger(b.listener->port());
-        std::string greeting = "LVRT\x02";
+        std::string greeting = "LVRT\x03";
         greeting += '\0';
         greeting += static_cast<char>(name.size());
         stranger.send(greeting + name + std::string(16, 'n'));
