@@ -3,7 +3,12 @@ leveret_library(leveret_links
     SOURCES
         transfer/body_reservation.cc
         transfer/carried_message.cc
+        transfer/held_messages.cc
         transfer/transfer.cc
+        transfer/transfer_consumer.cc
+        transfer/transfer_memory.cc
+        transfer/transfer_position.cc
+        transfer/transfer_sender.cc
     COLD_SOURCES
         federation/exchange_link.cc
         federation/federation.cc

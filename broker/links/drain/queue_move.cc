@@ -54,7 +54,7 @@ TransferOptions QueueMove::transfer_options() {
 
 Transfer::Events QueueMove::transfer_events() {
     const auto fail = [this](const EndpointError& error) { failure_ = drain_error(error); };
-    const auto on_refused = [this](Transfer::Refusal, const CarriedMessage&) {
+    const auto on_refused = [this](TransferRefusal, const CarriedMessage&) {
         if (!connections_.here().blocked_reason().empty()) return refuse(alarm_reason());
         refuse(
             "the queue is full here (max-length or max-length-bytes); raise the limit, or consume "
@@ -136,14 +136,14 @@ Result<void> QueueMove::move() {
 
 bool QueueMove::over() const {
     if (!outcome_ || asking_) return false;
-    return aborted_ || outcome_->end == MoveEnd::refused || transfer_.held() == 0;
+    return aborted_ || outcome_->end == MoveEnd::refused || transfer_.held().empty();
 }
 
 /// The messages that have been received are still moved.
 void QueueMove::end(MoveEnd how, std::string reason) {
     if (outcome_) return;
     outcome_ = MoveOutcome{how, std::move(reason)};
-    transfer_.pause(true);
+    transfer_.consumer().pause(true);
 }
 
 void QueueMove::refuse(std::string reason) {
@@ -170,7 +170,7 @@ void QueueMove::on_message(CarriedMessage& message) {
     if (++came_ != kFirstPrefetch) return;
     const std::uint64_t average = std::max<std::uint64_t>(body_bytes_ / came_, 1);
     const std::uint64_t fits = std::clamp<std::uint64_t>(kWindowBytes / average, 8, kPrefetchMax);
-    transfer_.set_prefetch(static_cast<std::uint16_t>(fits));
+    transfer_.consumer().set_prefetch(static_cast<std::uint16_t>(fits));
 }
 
 void QueueMove::on_moved(std::uint64_t count) {
@@ -185,10 +185,10 @@ void QueueMove::on_moved(std::uint64_t count) {
 /// arrived between them.
 void QueueMove::on_queue_state(const amqp::QueueDeclareOk& state) {
     if (outcome_) return;
-    counts_.left = state.message_count + transfer_.held();
+    counts_.left = state.message_count + transfer_.held().size();
     if (state.message_count > 0) {
         came_when_empty_.reset();
-        transfer_.poll();
+        transfer_.consumer().poll();
     } else if (came_when_empty_ == came_) {
         end(MoveEnd::emptied);
     } else {
@@ -212,14 +212,14 @@ void QueueMove::on_tick() {
     const Milliseconds time = now();
     timer_.arm_at_latest(time + kAskIntervalIdle, time);
     if (hooks_.wants_stop()) end(MoveEnd::stopped);
-    if (transfer_.held() == 0 || time - asked_at_ >= kAskInterval) request_queue_state();
+    if (transfer_.held().empty() || time - asked_at_ >= kAskInterval) request_queue_state();
     const bool blocked = !connections_.here().blocked_reason().empty();
     blocked_at_ = blocked ? std::optional(blocked_at_.value_or(time)) : std::nullopt;
-    if (blocked && time - *blocked_at_ > kBlockedTimeout && transfer_.in_flight() > 0) {
+    if (blocked && time - *blocked_at_ > kBlockedTimeout && transfer_.sender().in_flight() > 0) {
         aborted_ = true;
         refuse(alarm_reason());
     }
-    if (transfer_.held() == 0 && counts_.left > 0 && time - last_came_at_ > kStallTimeout) {
+    if (transfer_.held().empty() && counts_.left > 0 && time - last_came_at_ > kStallTimeout) {
         end(MoveEnd::passed_over,
             fmt::format(
                 "{} messages wait there, but the old broker sends none: the queue is a stream, or "

@@ -93,7 +93,7 @@ private:
 
     void on_demand(bool demand) {
         asking_ = false;
-        if (std::exchange(demand_, demand) != demand) bridge_.transfer().pause(!demand);
+        if (std::exchange(demand_, demand) != demand) bridge_.transfer().consumer().pause(!demand);
         if (delay_ > kDemandDelayMax) return;
         const Milliseconds now = context_.endpoints.clock.now().monotonic;
         timer_.arm_at_latest(now + delay_, now);

@@ -99,7 +99,7 @@ Bridge::Bridge(LinkContext& context, BridgeOptions options)
             connect(*end);
         });
     context.endpoints.delay_skippers[this] = std::bind_front(&Bridge::skip_delays, this);
-    transfer_.pause(options_.paused);
+    transfer_.consumer().pause(options_.paused);
     intake_.close();
     connect(destination_);
     connect(source_);
@@ -132,7 +132,7 @@ void Bridge::connect(End& end) {
     events.on_failed = [this, &end](const EndpointError& error) {
         // A broker closes the whole connection for properties that exceed its frame size.
         const bool is_frame_error = error.code == static_cast<int>(amqp::ReplyCode::frame_error);
-        if (&end == &source_ || !is_frame_error || transfer_.in_flight() == 0)
+        if (&end == &source_ || !is_frame_error || transfer_.sender().in_flight() == 0)
             return fail(end, error.text, false);
         transfer_.detach_destination();
         on_rejected(error);
@@ -155,7 +155,7 @@ void Bridge::prepare_source() {
 void Bridge::prepare_destination() {
     const auto ready = [this, failures = destination_.failures] {
         if (destination_.failures != failures) return;
-        if (std::exchange(destination_.ready, true)) return transfer_.resume();
+        if (std::exchange(destination_.ready, true)) return transfer_.sender().resume();
         destination_.error.clear();
         transfer_.attach_destination(*destination_.endpoint);
         open_intake();
@@ -179,8 +179,8 @@ void Bridge::fail(End& end, const std::string& error, bool at_once) {
     is_source ? intake_.forget_source() : intake_.close();
     if (is_source && options_.on_source_lost) options_.on_source_lost();
     if (is_source) gate_.detach();
-    is_source ? transfer_.expect_stream() : size_check_.reset();
-    if (const std::uint64_t size = transfer_.take_too_large(); size > 0 && is_source) {
+    is_source ? transfer_.position().expect_stream() : size_check_.reset();
+    if (const std::uint64_t size = transfer_.memory().take_too_large(); size > 0 && is_source) {
         gate_.on_too_large(size);
         // The gate counts the queue before an operator can remove the message.
         at_once = true;
@@ -221,16 +221,17 @@ bool Bridge::is_about_message(const EndpointError& error) const {
 /// The destination has closed the channel. A new channel starts with one message in flight, so the
 /// first held message is the one at fault after a few attempts.
 void Bridge::on_rejected(const EndpointError& error) {
-    const CarriedMessage* const message = transfer_.first_held();
+    const CarriedMessage* const message = transfer_.held().first();
     std::string text = error.text;
     if (message) text = fmt::format("{} is rejected: {}", describe_carried(*message), text);
     if (error.text.find("user_id") != std::string::npos)
         text += "; give the destination's user the tag impersonator";
     bool at_once = false;
     if (message && options_.park && is_about_message(error)) {
-        const bool parks = transfer_.was_first_alone() && should_park(Transfer::Refusal::rejected);
+        const bool parks =
+            transfer_.sender().was_first_alone() && should_park(TransferRefusal::rejected);
         if (parks) park(*message, text);
-        at_once = parks || !transfer_.was_first_alone();
+        at_once = parks || !transfer_.sender().was_first_alone();
     }
     if (at_once && !error.of_connection)
         return transfer_.attach_destination(*destination_.endpoint);
@@ -238,8 +239,8 @@ void Bridge::on_rejected(const EndpointError& error) {
     refusal_ = destination_.error;
 }
 
-void Bridge::on_refused(Transfer::Refusal refusal, const CarriedMessage& message) {
-    unroutable_ = refusal == Transfer::Refusal::unroutable;
+void Bridge::on_refused(TransferRefusal refusal, const CarriedMessage& message) {
+    unroutable_ = refusal == TransferRefusal::unroutable;
     const bool too_large = !unroutable_ && is_too_large(message);
     const std::string text = fmt::format(
         "{} {}",
@@ -264,14 +265,14 @@ void Bridge::on_refused(Transfer::Refusal refusal, const CarriedMessage& message
 bool Bridge::is_too_large(const CarriedMessage& message) const {
     return size_check_.exceeds_limit(message) ||
            (size_check_.refuses_while_empty() &&
-            (options_.parks_at_once || transfer_.holds_much_smaller_than_first()));
+            (options_.parks_at_once || transfer_.held().has_much_smaller_than_first()));
 }
 
 /// Takes up to one more prefetch of messages to compare sizes. Intake::check() ends that.
 void Bridge::look_behind_first() {
     const std::size_t prefetch = options_.transfer.prefetch;
     if (size_check_.refuses_while_empty() && intake_.has_backlog() &&
-        transfer_.held() <= (prefetch > 0 ? prefetch : TransferOptions{}.prefetch)) {
+        transfer_.held().size() <= (prefetch > 0 ? prefetch : TransferOptions{}.prefetch)) {
         if (context_.endpoints.clock.now().monotonic >= gave_back_at_ + kLookAgainAfter)
             transfer_.take_back();
         intake_.open();
@@ -280,18 +281,18 @@ void Bridge::look_behind_first() {
 }
 
 /// A message stays at its source, and so keeps its place, unless others wait for it.
-bool Bridge::should_park(Transfer::Refusal refusal) {
+bool Bridge::should_park(TransferRefusal refusal) {
     const Milliseconds now = context_.endpoints.clock.now().monotonic;
     if (!refused_since_) refused_since_ = now;
     if (parking_) return false;
     if (now < parks_until_ || (options_.parks_at_once && parking_error_.empty())) return true;
     return now - *refused_since_ >= kParkAfter &&
            (options_.parks_at_once || intake_.has_backlog() ||
-            transfer_.holds_other_than_first(refusal));
+            transfer_.held().has_other_than_first(refusal));
 }
 
 void Bridge::park(const CarriedMessage& message, const std::string& reason) {
-    transfer_.set_first_aside();
+    transfer_.sender().set_first_aside();
     parking_ = std::make_shared<bool>();
     const auto done = [this, alive = std::weak_ptr(parking_)](const std::string& error) {
         if (alive.expired()) return;
@@ -319,12 +320,12 @@ void Bridge::give_back() {
 }
 
 void Bridge::open_intake() {
-    if (!intake_.is_closed() || !destination_.ready || !transfer_.is_drained() || finished_ ||
-        is_stopping_ || !destination_.endpoint->blocked_reason().empty())
+    if (!intake_.is_closed() || !destination_.ready || !transfer_.consumer().is_drained() ||
+        finished_ || is_stopping_ || !destination_.endpoint->blocked_reason().empty())
         return;
     // Without a consumer, the link would not have noticed that its stream was replaced.
-    const bool prepares =
-        transfer_.is_ready() && transfer_.is_held_back() && transfer_.progress().offset.has_value();
+    const bool prepares = transfer_.consumer().is_ready() && transfer_.consumer().is_held_back() &&
+                          transfer_.position().progress().offset.has_value();
     if (prepares) {
         transfer_.detach_source();
         gate_.detach();
@@ -335,7 +336,7 @@ void Bridge::open_intake() {
 
 void Bridge::retry() {
     if (!destination_.ready) return;
-    std::exchange(unroutable_, false) ? prepare_destination() : transfer_.resume();
+    std::exchange(unroutable_, false) ? prepare_destination() : transfer_.sender().resume();
 }
 
 void Bridge::on_moved(std::uint64_t count) {
@@ -348,7 +349,7 @@ void Bridge::on_moved(std::uint64_t count) {
         parking_error_.clear();
         gate_.update();
     }
-    if (transfer_.progress().remaining != 0u) return open_intake();
+    if (transfer_.position().progress().remaining != 0u) return open_intake();
     if (std::exchange(finished_, true)) return;
     transfer_.detach_source();
     intake_.forget_source();
@@ -360,11 +361,11 @@ void Bridge::on_moved(std::uint64_t count) {
 
 bool Bridge::wind_down() {
     is_stopping_ = true;
-    transfer_.stop_publishing();
-    context_.progress.transfer = transfer_.progress();
+    transfer_.sender().stop();
+    context_.progress.transfer = transfer_.position().progress();
     // An alarm has no foreseeable end.
     const bool is_blocked = destination_.open && !destination_.endpoint->blocked_reason().empty();
-    return is_blocked || (transfer_.in_flight() == 0 && !parking_);
+    return is_blocked || (transfer_.sender().in_flight() == 0 && !parking_);
 }
 
 void Bridge::close_source(const std::function<void()>& done) {
@@ -381,25 +382,25 @@ void Bridge::refresh() {
     if (destination_.open && !destination_.endpoint->blocked_reason().empty()) intake_.close();
     intake_.check(status.forwarded);
     // A delivery beyond the last offset ends the transfer, although no message has moved.
-    transfer_.is_ready() ? on_moved(0) : open_intake();
+    transfer_.consumer().is_ready() ? on_moved(0) : open_intake();
     gate_.update();
     const bool meets_alarm =
         destination_.open && uri_of(destination_).local &&
         destination_.endpoint->blocked_reason().find("memory") != ByteView::npos;
     // A message is parked for its size only while a smaller one is held.
     if (gate_.must_give_back(meets_alarm) &&
-        !(size_check_.refuses_while_empty() && transfer_.holds_much_smaller_than_first()))
+        !(size_check_.refuses_while_empty() && transfer_.held().has_much_smaller_than_first()))
         give_back();
-    context_.progress.transfer = transfer_.progress();
-    status.pending = transfer_.held();
-    status.remaining = transfer_.progress().remaining;
-    if (transfer_.is_ready()) {
+    context_.progress.transfer = transfer_.position().progress();
+    status.pending = transfer_.held().size();
+    status.remaining = transfer_.position().progress().remaining;
+    if (transfer_.consumer().is_ready()) {
         source_.ready = true;
         source_.error.clear();
     }
-    if (transfer_.held() == 0) refusal_.clear();
+    if (transfer_.held().empty()) refusal_.clear();
     std::string blocked = refusal_.empty() ? gate_.obstacle() : refusal_;
-    if (const std::uint64_t size = transfer_.take_too_large())
+    if (const std::uint64_t size = transfer_.memory().take_too_large())
         blocked = too_large_text(size, context_.endpoints.body_bytes_max) + "; it is discarded";
     if (destination_.open && !destination_.endpoint->blocked_reason().empty())
         blocked = fmt::format(

@@ -50,7 +50,7 @@ struct BridgeOptions {
     /// With 0, the link stays `failed` after its first failure.
     Milliseconds reconnect_delay{5000};
     TransferOptions transfer;
-    /// The link starts without a consumer (see Transfer::pause).
+    /// The link starts without a consumer (see TransferConsumer::pause).
     bool paused = false;
     /// The source is prepared even while the destination has never been ready.
     bool connects_early = false;
@@ -132,7 +132,7 @@ private:
     void prepare_source();
     void prepare_destination();
     void fail(End& end, const std::string& error, bool at_once);
-    void on_refused(Transfer::Refusal refusal, const CarriedMessage& message);
+    void on_refused(TransferRefusal refusal, const CarriedMessage& message);
     void on_rejected(const EndpointError& error);
     void on_moved(std::uint64_t count);
     void retry();
@@ -141,7 +141,7 @@ private:
     bool is_about_message(const EndpointError& error) const;
     bool is_too_large(const CarriedMessage& message) const;
     void look_behind_first();
-    bool should_park(Transfer::Refusal refusal);
+    bool should_park(TransferRefusal refusal);
     void park(const CarriedMessage& message, const std::string& reason);
 
     LinkContext& context_;

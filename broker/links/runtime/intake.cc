@@ -46,13 +46,13 @@ void Intake::close() {
 
 void Intake::open() {
     closed_ = false;
-    transfer_.hold_back(false);
+    transfer_.consumer().hold_back(false);
 }
 
 /// A cancel would delete an auto-delete queue, so the queue must be known to last. Staying costs a
 /// classic queue no message, because it has no delivery limit.
 void Intake::suspend() {
-    if (lifetime_ == Lifetime::lasting) transfer_.hold_back(true);
+    if (lifetime_ == Lifetime::lasting) transfer_.consumer().hold_back(true);
     if (lifetime_ != Lifetime::unknown) return;
     lifetime_ = Lifetime::asking;
     // The source may refuse a second connection.
@@ -116,16 +116,16 @@ void Intake::on_lifetime(Lifetime lifetime) {
 
 void Intake::check(std::uint64_t moved) {
     const Milliseconds now = context_.clock.now().monotonic;
-    const std::uint64_t received = moved + transfer_.held();
+    const std::uint64_t received = moved + transfer_.held().size();
     if (moved >= std::min(held_until_, received)) {
         held_until_ = received;
         held_since_ = now;
     }
     // Deliveries that wait in the socket for memory can time out like those that are held.
     const Milliseconds since =
-        std::min(held_since_, transfer_.waits_for_memory_since().value_or(now));
+        std::min(held_since_, transfer_.memory().waits_since().value_or(now));
     if (now - since >= kHoldTimeMax) close();
-    if ((!closed_ && !transfer_.is_suspended()) || !source_ || now < visit_at_) return;
+    if ((!closed_ && !transfer_.consumer().is_suspended()) || !source_ || now < visit_at_) return;
     visit_at_ = now + kVisitInterval;
     visit_queue();
 }

@@ -127,7 +127,7 @@ void SourceGate::enter(State state) {
     forwarded_before_ = context_.status.forwarded;
     if (state == State::waiting) turns.waiting.push_back(this);
     if (state == State::probing) turns.probing = this;
-    if (source_) transfer_.suspend(state != State::open && state != State::probing);
+    if (source_) transfer_.consumer().suspend(state != State::open && state != State::probing);
 }
 
 void SourceGate::update() {
@@ -135,14 +135,14 @@ void SourceGate::update() {
     if (state_ == State::too_large && !asking_ && now() >= since_ + kCountInterval) count();
     if (!is_local_) return;
     weigh();
-    if (transfer_.is_held_back() && may_cancel_ && state_ != State::too_large) {
+    if (transfer_.consumer().is_held_back() && may_cancel_ && state_ != State::too_large) {
         if (state_ != State::resting) enter(State::resting);
     } else if (state_ == State::resting) {
         enter(State::counting);
         inspect();
     }
     if (state_ == State::probing &&
-        (loaded_bytes_ > 0 || transfer_.held() > 0 || transfer_.is_paused() ||
+        (loaded_bytes_ > 0 || !transfer_.held().empty() || transfer_.consumer().is_paused() ||
          context_.status.forwarded != forwarded_before_ || now() >= since_ + kProbeTimeout))
         enter(State::open);
     if (state_ == State::open && must_yield()) {
@@ -154,12 +154,13 @@ void SourceGate::update() {
 }
 
 void SourceGate::weigh() {
-    std::uint64_t bytes = kLoadedMessages * transfer_.take_largest_body();
+    std::uint64_t bytes = kLoadedMessages * transfer_.memory().take_largest_body();
     if (bytes > 0) loaded_at_ = now();
     // A link without a consumer gets nothing more once the transfer is idle.
     const bool is_over = state_ == State::waiting || now() >= loaded_at_ + kGateIdleTime;
-    if (bytes == 0 && !(is_over && transfer_.held() == 0)) bytes = loaded_bytes_ + waiting_bytes_;
-    charge(bytes, transfer_.is_waiting());
+    if (bytes == 0 && !(is_over && transfer_.held().empty()))
+        bytes = loaded_bytes_ + waiting_bytes_;
+    charge(bytes, transfer_.held().is_waiting());
 }
 
 void SourceGate::charge(std::uint64_t bytes, bool waits) {
@@ -173,7 +174,7 @@ bool SourceGate::must_give_back(bool meets_alarm) const {
     if (waiting_bytes_ == 0 || !is_direct_ || !may_cancel_ || !transfer_.can_give_back())
         return false;
     // A TTL, a length limit or a later priority spares a message only while the link has it.
-    const bool is_last_resort = may_disturb_ || transfer_.holds_expiring();
+    const bool is_last_resort = may_disturb_ || transfer_.held().has_expiring();
     const SourceTurns& turns = context_.source_turns;
     // Giving back less than a quarter of the links' share would hardly end an alarm.
     if (is_last_resort) return turns.waiting_bytes >= waiting_bytes_max() / (meets_alarm ? 4 : 1);
@@ -214,7 +215,7 @@ std::string SourceGate::obstacle() const {
         return too_large_text(too_large_, context_.endpoints.body_bytes_max);
     const auto queued_since = state_ == State::waiting && loaded_bytes_ == 0
                                   ? std::optional(since_)
-                                  : transfer_.waits_for_memory_since();
+                                  : transfer_.memory().waits_since();
     if (!queued_since || now() < *queued_since + kLongWait) return {};
     const std::string& error = context_.endpoints.spill_place.error;
     return "the link waits for memory that other links hold" + (error.empty() ? "" : "; " + error);

@@ -106,7 +106,7 @@ public:
             std::bind_front(&Shovel::rewrite, this));
         bridge_.emplace(context, bridge_options());
         if (settings_.delete_after && !context.progress.transfer.remaining)
-            transfer().set_remaining(*settings_.delete_after);
+            transfer().position().set_remaining(*settings_.delete_after);
     }
 
     void refresh() override {
@@ -215,8 +215,8 @@ private:
         added_headers_ = forward_headers();
         const ShovelEnd& end = settings_.source;
         const Declared consume = [this, &end, ready](const amqp::QueueDeclareOk& queue) {
-            if (settings_.delete_after_queue_length && !transfer().progress().remaining)
-                transfer().set_remaining(queue.message_count);
+            if (settings_.delete_after_queue_length && !transfer().position().progress().remaining)
+                transfer().position().set_remaining(queue.message_count);
             ready(
                 {.queue = queue.queue,
                  .consumer_tag = consumer_tag(),
@@ -253,7 +253,7 @@ private:
     }
 
     void rewind(ByteView cause) {
-        if (transfer().progress().offset > 0)
+        if (transfer().position().progress().offset > 0)
             context_.warn(
                 fmt::format(
                     "the stream '{}' {}; the shovel continues with its oldest message, and may "
@@ -261,7 +261,7 @@ private:
                     "messages",
                     settings_.source.queue.value_or(""),
                     cause));
-        transfer().rewind();
+        transfer().position().rewind();
     }
 
     /// Makes sure that the offset belongs to the stream that has this name now. Does nothing at a
@@ -271,7 +271,7 @@ private:
         const auto failed = [this, done](const EndpointError& error) {
             if (error.code != 406 || error.text.find(kOffsetKey) == std::string::npos)
                 return bridge_->fail_source(error.text);
-            transfer().forget_stream();
+            transfer().position().forget_stream();
             done();
         };
         reader_ =
@@ -280,7 +280,7 @@ private:
             if (alive.expired()) return;
             const std::int64_t old = std::exchange(context_.progress.stream_uid, uid);
             if (old != 0 && uid != 0 && old != uid) rewind("was replaced");
-            if (old == 0 && uid != 0) transfer().doubt_queue();
+            if (old == 0 && uid != 0) transfer().position().doubt_queue();
             check_mark([this, done] { find_end(done); });
         };
         if (!uri.local) return on_uid(0);
@@ -291,7 +291,7 @@ private:
 
     /// Version 0.3.0 stored an offset without a mark, so only the stream's length can be checked.
     void check_mark(const Step& done) {
-        const TransferProgress& progress = transfer().progress();
+        const TransferProgress& progress = transfer().position().progress();
         if (progress.offset.value_or(0) == 0) return done();
         const std::optional<StreamMark> mark = progress.mark;
         const std::int64_t offset = mark ? mark->offset : progress.offset.value_or(0) - 1;
@@ -309,9 +309,10 @@ private:
 
     /// With queue-length, a stream is copied up to its present last message.
     void find_end(const Step& done) {
-        if (!ends_at_last_offset() || transfer().progress().remaining) return done();
+        if (!ends_at_last_offset() || transfer().position().progress().remaining) return done();
         reader_->find_last([this, done](std::optional<StreamMark> last) {
-            last ? transfer().set_last_offset(last->offset) : transfer().set_remaining(0);
+            last ? transfer().position().set_last_offset(last->offset)
+                 : transfer().position().set_remaining(0);
             done();
         });
     }
