@@ -80,10 +80,6 @@ struct Feature {
     std::unique_ptr<Service> (*make_service)(NodeContext& node) = nullptr;
     /// The service calls CoreThread::add_inner_lane() this often.
     std::size_t inner_lanes = 0;
-
-    /// These changes of this version can stop a working client. `leveret doctor` names them if the
-    /// feature has a port, and a broker of another version runs on the data directory.
-    std::span<const std::string_view> upgrade_notes = {};
 };
 
 /// Sets the features of this process. It must be called once, before features(). The descriptors

@@ -105,19 +105,6 @@ constexpr RenamedTerm kMqttTerms[] = {
     {"rabbitmq_web_mqtt.ssl_config", "web_mqtt.ssl"},
 };
 
-constexpr std::string_view kMqttUpgradeNotes[] = {
-    ("a dot in a topic is an ordinary character, so the filters a.b and a/b get different "
-     "messages. To reach the filter a.b, an AMQP client must publish with the routing key a/b"),
-    ("a client ID belongs to the user of its connection or persistent session, and other users are "
-     "refused. Give each user its own IDs, or delete the queues mqtt-subscription-ID* of a device "
-     "that changes its user"),
-    ("a resumed session loses the subscriptions and waiting messages that its user's permissions "
-     "forbid. Check them with 'leveret ctl list_topic_permissions'"),
-    ("a client is refused if its will cannot be stored. Leave room in the memory for retained "
-     "messages and on the disk"),
-    ("a persistent session no longer expires after a day. If devices abandon their client IDs, set "
-     "mqtt.max_session_expiry_interval_seconds")};
-
 constexpr std::string_view kMqttColumns =
     "client_id conn_name connection connection_state user vhost protocol auth_mechanism host port "
     "peer_host peer_port ssl ssl_protocol ssl_cipher timeout recv_oct send_oct connected_at";
@@ -170,7 +157,6 @@ constinit const Feature kMqttFeature{
     .make_service = make_mqtt_service,
     .inner_lanes = 1,
 #endif
-    .upgrade_notes = kMqttUpgradeNotes,
 };
 
 }  // namespace lvt::broker

@@ -90,10 +90,6 @@ constexpr CtlVerb kStompVerbs[] = {
       .columns_shown = 2}},
 };
 
-constexpr std::string_view kStompUpgradeNotes[] = {
-    "a SEND to /amq/queue/NAME or /reply-queue/NAME gets an ERROR if that queue does not exist. "
-    "Declare the queue first, or send to /queue/NAME"};
-
 }  // namespace
 
 constinit const Feature kStompFeature{
@@ -113,7 +109,6 @@ constinit const Feature kStompFeature{
 #ifndef LEVERET_WITHOUT_STOMP
     .make_service = make_stomp_service,
 #endif
-    .upgrade_notes = kStompUpgradeNotes,
 };
 
 }  // namespace lvt::broker

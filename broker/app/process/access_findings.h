@@ -1,4 +1,4 @@
-// Finds the logins, links and SQS clients that a broker with this configuration would treat more
+// Finds the logins and SQS clients that a broker with this configuration would treat more
 // strictly than their operator may expect.
 #pragma once
 
@@ -10,7 +10,6 @@
 namespace lvt::broker {
 
 /// Returns warnings. If a broker runs on the data directory, its definitions are examined too.
-/// `is_upgrade` says that it has another version.
-[[nodiscard]] std::vector<std::string> examine_access(const Config& config, bool is_upgrade);
+[[nodiscard]] std::vector<std::string> examine_access(const Config& config);
 
 }  // namespace lvt::broker

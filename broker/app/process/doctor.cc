@@ -385,27 +385,6 @@ Finding examine_clock(const Config& config) {
     return {FindingKind::ok, "the clock is synchronized"};
 }
 
-/// These changes concern what clients do, which neither settings nor definitions show.
-constexpr std::array kClientUpgradeNotes{
-    "a consumer timeout will close the channel: clients must open a new one",
-    "a consumer without a prefetch count will get only as many messages as it uses: give a client "
-    "that acknowledges in batches a prefetch count",
-    "a consumer will end when its user may not read its queue: check the users of running ones",
-    "after a failed publish, acks will become requeues until the client answers the channel error",
-    "a policy's delivery-limit and dead-letter-strategy will reach classic queues when it is set "
-    "or "
-    "imported again: limit it with --apply-to if it is meant for quorum queues"};
-
-void examine_upgrade(const Config& config, std::vector<Finding>& findings) {
-    for (const char* const note : kClientUpgradeNotes)
-        findings.push_back({FindingKind::warning, note});
-    for (const Feature* const feature : features()) {
-        if (ports_of(*feature, config).empty()) continue;
-        for (const std::string_view note : feature->upgrade_notes)
-            findings.push_back({FindingKind::warning, fmt::format("{}: {}", feature->title, note)});
-    }
-}
-
 Finding examine_open_files() {
     const std::uint64_t most = open_files_max();
     const std::string text = fmt::format("{} files and connections may be open", most);
@@ -491,10 +470,8 @@ std::vector<Finding> examine(const Config& config, bool isolated) {
              "with --isolated, stored shovels and federation links wait until you restart them"});
     if (!config.data_dir.empty() && has_other_members(config.data_dir))
         findings.push_back(examine_members(config));
-    const bool is_upgrade = runs && runs_another_version(config.data_dir);
-    if (is_upgrade) examine_upgrade(config, findings);
     if (runs) examine_running_definitions(config, findings);
-    for (std::string& warning : examine_access(config, is_upgrade))
+    for (std::string& warning : examine_access(config))
         findings.push_back({FindingKind::warning, std::move(warning)});
     examine_message_size(config, findings);
     findings.push_back(examine_clock(config));
