@@ -203,8 +203,6 @@ Result<std::unique_ptr<Host>> make_network_host(
     if (urls.empty()) return invalid("there is no URL");
     if (options.user || options.password || options.vhost)
         return invalid("the user, password and virtual host belong into the URL");
-    if (options.unroutable_fails_commit)
-        return invalid("unroutable_fails_commit needs a client in the broker's process");
     // A host that does not answer must leave time for the others.
     const auto share = static_cast<std::uint64_t>(options.timeout.count()) / urls.size();
     std::vector<broker::LinkUri> uris;

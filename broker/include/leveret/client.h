@@ -76,9 +76,6 @@ struct ClientOptions {
     /// These callbacks run when a connection is ready, including the first, and when it is lost.
     std::function<void()> on_connected = {};
     std::function<void(const Error&)> on_disconnected = {};
-    /// It has no effect inside the broker's process, where an unroutable message always fails its
-    /// whole commit. Client::connect() refuses it, since AMQP cannot do that.
-    bool unroutable_fails_commit = false;
 };
 
 /// The delay after a message's first failure is between `min` and twice that. It doubles with each
