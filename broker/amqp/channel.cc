@@ -1,5 +1,6 @@
 #include "broker/amqp/channel.h"
 
+#include "broker/core/api/direct_login.h"
 #include "broker/core/message/publish_check.h"
 #include "protocol/amqp/frame.h"
 #include "protocol/amqp/method_frame.h"
@@ -66,12 +67,14 @@ constexpr std::uint32_t ids() {
 
 // Opening and closing.
 
+bool Channel::is_link_source() const { return session_.is_direct && number_ == kLinkChannel; }
+
 void Channel::open() {
     ASSERT(openable());
     // It is new, or was reset when it ended.
     close_ok_owed_ = std::exchange(crossed_, false);
     state_ = State::open;
-    session_.core.open_channel(id(), true);
+    session_.core.open_channel(id(), true, false, is_link_source());
     if (!session_.core.limits_channels()) session_.send(number_, amqp::ChannelOpenOk{});
 }
 
@@ -96,6 +99,8 @@ void Channel::reset() {
 void Channel::close_in_core() {
     std::vector<SlotProgress> progress;
     append_progress(progress);
+    if (is_link_source())
+        for (SlotProgress& slot : progress) slot.encoded = 0;
     session_.core.close_channel(id(), std::move(progress));
 }
 
@@ -361,8 +366,8 @@ AmqpResult<void> Channel::finish_publish() {
 [[gnu::noinline]] void Channel::refuse_publish(
     ByteView exchange, ByteView routing_key, AmqpError error) {
     session_.core.submit(PublishDiscarded{session_.core.id(), id()});
-    session_.core.perform(
-        id(), refused_publish(Bytes(exchange), Bytes(routing_key), std::move(error)));
+    const RoutingTarget target{Bytes(exchange), Bytes(routing_key)};
+    session_.core.submit(PublishRefused{session_.core.id(), id(), target, std::move(error)});
 }
 
 void Channel::emit_publish(MessagePtr message, bool mandatory) {

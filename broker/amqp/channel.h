@@ -149,6 +149,8 @@ private:
     void commit_tags();
     void restore_tags();
     void close_by_client();
+    /// See kLinkChannel.
+    bool is_link_source() const;
     void close_in_core();
     void send_close_ok();
 

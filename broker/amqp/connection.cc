@@ -567,6 +567,27 @@ void Connection::on_handshake_method(amqp::Method&& method) {
     refuse_handshake(out_of_order(amqp::method_name(method)));
 }
 
+/// A shovel at another broker is known only by the name of its connection, which RabbitMQ and
+/// Leveret choose alike. Federation publishes only to its own broker.
+static bool is_foreign_shovel(const amqp::Table& properties) {
+    const auto text = [&](ByteView name) {
+        return properties.find(name).value_or(amqp::FieldValue{}).string().value_or("");
+    };
+    return text("connection_name").starts_with("Shovel ") &&
+           (text("product") == "leveret" || text("platform") == "Erlang");
+}
+
+/// A trusted socket belongs to a link if its login is direct, and otherwise to a drain. A name
+/// gives no privilege, because any client can choose it.
+static ProtocolTraits traits_of(bool is_trusted, bool is_direct, const amqp::Table& properties) {
+    return {
+        .family = "amqp",
+        .moves_messages = is_trusted || is_foreign_shovel(properties),
+        .imports_messages = is_trusted && !is_direct,
+        .chooses_prefetch = is_trusted,
+        .has_no_consumer_timeout = is_trusted};
+}
+
 void Connection::on_start_ok(amqp::ConnectionStartOk&& method) {
     const auto& mechanisms = session_.options.mechanisms;
     const bool external = method.mechanism == kExternal && session_.peer.tls;
@@ -587,6 +608,7 @@ void Connection::on_start_ok(amqp::ConnectionStartOk&& method) {
         credentials = Credentials{session_.peer.tls->login, {}};
     else if (method.mechanism != "ANONYMOUS")
         credentials = parse_credentials(method.mechanism, method.response);
+    session_.is_direct = direct;
     client_properties_ = std::move(method.client_properties);
     session_.capabilities = capabilities_of(client_properties_);
     if (direct && client_properties_.find(kLiftsSizeLimit)) {
@@ -605,7 +627,7 @@ void Connection::on_start_ok(amqp::ConnectionStartOk&& method) {
     request.password = std::move(credentials->password);
     request.mechanism = mechanism_;
     request.protocol = kAmqpProtocol;
-    request.traits.family = "amqp";
+    request.traits = traits_of(session_.peer.owner, direct, client_properties_);
     request.owner = session_.peer.owner && !direct_user;
     request.by_certificate = external || direct_user;
     // No backend is asked for a link, because one might know another user of the same name.

@@ -40,6 +40,8 @@ struct SessionContext : SocketContext {
     std::uint32_t frame_max = amqp::kFrameMaxLowest;
     std::uint64_t max_message_size = options.max_message_size;
     ClientCapabilities capabilities;
+    /// The client is one of this broker's links (see direct_login.h).
+    bool is_direct = false;
     /// It wants_more_to_read, and got a delivery or settled one in this turn.
     bool wake_ups_begin = false;
     /// Memory to work in; empty between two uses.

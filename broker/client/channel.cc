@@ -50,6 +50,13 @@ void Channel::call(amqp::Method method, OnReply on_reply) {
     unsent_.emplace_back([this, method = std::move(method)] { send(method); });
 }
 
+void Channel::await_attempt(OnReply on_reply) {
+    if (!is_open()) return;
+    calls_.push_back(std::move(on_reply));
+    if (!must_wait()) return transport_->await_attempt(number_);
+    unsent_.emplace_back([this] { transport_->await_attempt(number_); });
+}
+
 void Channel::send(amqp::Method method) {
     is_committing_ = std::holds_alternative<amqp::TxCommit>(method);
     transport_->call(number_, std::move(method));

@@ -58,12 +58,16 @@ public:
     Channel(Transport& transport, std::uint16_t number) : transport_(&transport), number_(number) {}
 
     bool is_open() const { return is_open_; }
+    /// Returns true from a tx.commit until its reply, and also within Events::on_lost.
+    bool is_committing() const { return is_committing_; }
     /// Returns true while something waits to be sent after the reply to a tx.commit.
     bool has_unsent() const { return is_open() && !unsent_.empty(); }
 
     /// `on_reply` may be empty. It gets the error if the channel is lost first, and is not called
     /// after close().
     void call(amqp::Method method, OnReply on_reply = {});
+    /// Is like call(), for Transport::await_attempt().
+    void await_attempt(OnReply on_reply);
     void publish(const Outgoing& message);
     void settle(std::uint64_t tag, Verdict verdict, Milliseconds delay = {});
     bool holds_delays() const { return is_open() && transport_->holds_delays(); }

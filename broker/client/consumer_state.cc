@@ -164,7 +164,7 @@ bool ConsumerState::await_stored_attempt(const Received& delivery) {
     static_cast<void>(client_->await<void>([channel](Engine&, const Done& done) {
         // A channel that ends drops its pending calls, so the wait ends with the callback's life.
         const std::shared_ptr<void> waits(nullptr, [done](void*) { done({}); });
-        channel->call(amqp::ChannelFlow{true}, [waits](const auto&) {});
+        channel->await_attempt([waits](const auto&) {});
     }));
     return channel->is_open();
 }

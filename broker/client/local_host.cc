@@ -20,6 +20,7 @@ public:
     void call(std::uint16_t channel, amqp::Method method) override {
         session().call(channel, std::move(method));
     }
+    void await_attempt(std::uint16_t channel) override { session().await_attempt(channel); }
     void publish(std::uint16_t channel, const Outgoing& message) override {
         session().publish(channel, message);
     }

@@ -113,6 +113,10 @@ void LocalSession::call(std::uint16_t number, amqp::Method method) {
     }
 }
 
+void LocalSession::await_attempt(std::uint16_t number) {
+    if (opened(number)) core_.submit(broker::AwaitAttempt{core_.id(), ChannelId(number)});
+}
+
 void LocalSession::cancel(ChannelId id, ChannelState& channel, const Bytes& tag) {
     const broker::ConsumerSlot slot = std::exchange(channel.is_consuming, false) ? channel.slot : 0;
     const bool keeps = !channel.is_withdrawn;

@@ -41,6 +41,7 @@ public:
     ByteView blocked_reason() const { return core_.blocked_reason(); }
     Result<void> check(const Outgoing& message) const;
     void call(std::uint16_t number, amqp::Method method);
+    void await_attempt(std::uint16_t number);
     void publish(std::uint16_t number, const Outgoing& message);
     void settle(std::uint16_t number, std::uint64_t tag, Verdict verdict, Milliseconds delay);
     bool withdraw(std::uint16_t number, std::optional<std::uint64_t> first_tag);

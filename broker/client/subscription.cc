@@ -13,12 +13,6 @@ constexpr Milliseconds kStableAfter{5000};
 constexpr Milliseconds kCheckInterval{5000};
 constexpr Milliseconds kStuckCheckInterval{100};
 
-/// Only the text tells this error from a failed commit. RabbitMQ's is the same.
-bool is_consumer_timeout(const Error& error) {
-    return error.code == ErrorCode::invalid &&
-           error.message.contains("delivery acknowledgement on channel");
-}
-
 amqp::BasicConsume at_offset(amqp::BasicConsume method, const leveret::Value& offset) {
     // The client has checked the first offset, and the cursor makes only numbers.
     const amqp::Table table = encode({{kOffsetArgument, offset}}).value();
@@ -325,7 +319,11 @@ void Subscription::release() {
 void Subscription::on_interrupted(const Error& error) {
     if (cancelled_ || (started_ && !engine_.may_repeat(error))) return fail(error);
     const bool was_starting = feed_ && !feed_->is_consuming;
-    if (feed_ && !was_starting && is_consumer_timeout(error)) stuck_ = feed_;
+    // A running consumer sends nothing that the broker could find invalid, except in a commit. So
+    // such an error is about the time for which it has held a message.
+    if (feed_ && !was_starting && error.code == ErrorCode::invalid &&
+        !feed_->channel->is_committing())
+        stuck_ = feed_;
     release();
     // The engine reports a lost connection, and calls advance() on the next one.
     if (!engine_.is_ready()) return;

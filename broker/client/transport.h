@@ -12,7 +12,7 @@ struct Incoming {
     bool redelivered = false;
     broker::MessagePtr message = {};
     /// The job could end the broker's own process, and its queue counts attempts. So it may begin
-    /// only when the broker has answered channel.flow, by which time that attempt is on disk.
+    /// only when the broker has answered Transport::await_attempt().
     bool awaits_stored_attempt = false;
 };
 
@@ -72,6 +72,9 @@ public:
 
     /// Sends a method that has a reply.
     virtual void call(std::uint16_t channel, amqp::Method method) = 0;
+    /// Asks for a reply when the channel's attempt is on disk. Only a transport that sets
+    /// Incoming::awaits_stored_attempt gets this call.
+    virtual void await_attempt(std::uint16_t /*channel*/) {}
     /// Requires that check() has accepted the message.
     virtual void publish(std::uint16_t channel, const Outgoing& message) = 0;
     /// `delay` belongs to Verdict::postpone.

@@ -131,6 +131,7 @@ leveret_library(leveret_core CORE_HEADERS
         api/dotted_topic.cc
         api/message_stats.cc
         api/metadata_command.cc
+        api/queue_role.cc
         api/shard_place.cc
         api/stats_curve.cc
         api/stats_history.cc
@@ -150,6 +151,7 @@ leveret_library(leveret_core CORE_HEADERS
         core_observation.cc
         definitions/cluster_changes.cc
         definitions/cluster_state.cc
+        definitions/conversions.cc
         definitions/default_queue_type.cc
         definitions/definition_check.cc
         definitions/definition_events.cc
@@ -168,10 +170,10 @@ leveret_library(leveret_core CORE_HEADERS
         methods/event_access.cc
         methods/exchange_methods.cc
         methods/message_picker.cc
+        methods/queue_deletions.cc
         methods/queue_methods.cc
         methods/revocations.cc
         methods/tracer.cc
-        peer/limit_counts.cc
         queue/reserved_messages.cc
         remote/ack_barriers.cc
         remote/detached_deliveries.cc

@@ -41,6 +41,12 @@ template <class Command>
         sessions.order().begin_loss(sender_of(*session, channel));
 }
 
+/// Returns true if a lost publish has ended the session, whose client learns of no further result.
+bool has_lost_publish(Sessions& sessions, const ChannelState& channel) {
+    return channel.session->is_dismissed &&
+           sessions.order().judge(sender_of(channel)) == CommandOrder::Verdict::requeue;
+}
+
 /// Acks in random order would each wait for memory twice: for the delivery, and for its message.
 /// So both are loaded while earlier commands run. `rest` begins with the current command, and has
 /// more than kPrefetchAhead.
@@ -141,6 +147,8 @@ void CoreState::dispatch_to_channel(ChannelState& channel, Command& command) {
     }
     if constexpr (requires { basic_.perform(channel, command); })
         basic_.perform(channel, command);
+    else if constexpr (std::is_same_v<Command, Lease>)
+        lease(core_, channel, key_of(channel), command);
     else if constexpr (std::is_same_v<Command, Settle>)
         acks_.perform(channel, command);
     else if constexpr (std::is_same_v<Command, WriteTable>)
@@ -153,18 +161,70 @@ void CoreState::dispatch_to_channel(ChannelState& channel, Command& command) {
         note_announced_settle(channel, command);
     else if constexpr (std::is_same_v<Command, Attach>)
         takeover_.attach(channel, command);
+    else if constexpr (std::is_same_v<Command, JoinGroup>)
+        channel.joined_group = std::move(*command.queue);
+    else if constexpr (std::is_same_v<Command, BindAll>)
+        perform_like<amqp::QueueBind>(channel, command, command.bindings->queue, exchange_methods_);
+    else if constexpr (std::is_same_v<Command, CheckRead>)
+        perform_like<amqp::QueueBind>(channel, command, {}, exchange_methods_);
+    else if constexpr (requires { deletions_.run(channel, command); })
+        perform_like<amqp::QueueDelete>(channel, command, *command.queue, deletions_);
     else
         perform(channel, command);
 }
 
-[[gnu::noinline]] void CoreState::perform(ChannelState& channel, Lease& command) {
-    // An MQTT session also waits for the acks that it has sent to other nodes.
-    const auto wait =
-        channel.session->traits.stores_state ? std::make_shared<RemoteWait>() : nullptr;
-    if (wait) ack_barriers_.ask(channel, wait);
-    if (!wait || wait->awaited == 0) return lease(core_, channel, key_of(channel), command);
-    wait->then = Waiter{
-        channel.last_ticket, key_of(channel), Waiter::ConfirmRun{command.number, command.number}};
+template <class Command>
+bool CoreState::admits_method(ChannelState& channel, Command& command) {
+    if (core_.client_work.is_over()) return sessions_.yield(channel, std::move(command)), false;
+    core_.client_work.add_method();
+    return true;
+}
+
+template <class M, class Command, class Component>
+[[gnu::noinline]] void CoreState::perform_like(
+    ChannelState& channel, Command& command, ByteView queue, Component& component) {
+    if (has_lost_publish(sessions_, channel) || !admits_method(channel, command)) return;
+    if (core_.clustered() && !queue.empty() &&
+        awaits_definitions(channel, M{.queue = Bytes(queue)}))
+        return sessions_.wait_for_definitions(channel, std::move(command));
+    if (Done done = component.run(channel, command); done.has_error())
+        sessions_.fail(channel, caused_by<M>(std::move(done).error()));
+}
+
+[[gnu::noinline]] void CoreState::perform(ChannelState& channel, CheckWrite& command) {
+    if (!admits_method(channel, command)) return;
+    if (Done done = check_write(channel, *command.target); done.has_error())
+        return sessions_.fail(channel, caused_by<amqp::BasicPublish>(std::move(done).error()));
+    sessions_.reply(channel, amqp::AccessRequestOk{});
+}
+
+[[gnu::noinline]] void CoreState::perform(ChannelState& channel, PublishRefused& command) {
+    if (has_lost_publish(sessions_, channel) || !admits_method(channel, command)) return;
+    const Done allowed = check_write(channel, *command.target);
+    sessions_.fail(
+        channel,
+        caused_by<amqp::BasicPublish>(allowed.has_error() ? allowed.error() : *command.error));
+}
+
+Done CoreState::check_write(const ChannelState& channel, const RoutingTarget& target) {
+    const MessageParts parts{
+        ShortView::cut(target.exchange), ShortView::cut(target.routing_key), kNoProperties};
+    const auto found =
+        publishing_.find_exchange(*channel.session, *MessageBuilder::build(core_.pool, parts, {}));
+    return found.has_error() ? Done(found.error()) : Done();
+}
+
+[[gnu::noinline]] void CoreState::perform(ChannelState& channel, AwaitDurable& command) {
+    const Confirm confirm{command.session, command.channel, false, command.number, command.number};
+    const auto wait = std::make_shared<RemoteWait>();
+    ack_barriers_.ask(channel, wait);
+    if (wait->awaited > 0) {
+        wait->then = Waiter{
+            channel.last_ticket, key_of(channel), Waiter::ConfirmRun{confirm.first, confirm.last}};
+        return;
+    }
+    core_.commits.request();
+    core_.wait({core_.commits.ticket(), key_of(channel), Waiter::Leased{confirm}});
 }
 
 [[gnu::noinline]] void CoreState::publish_once(ChannelState& channel, PublishOnce& command) {
@@ -222,7 +282,7 @@ void CoreState::perform(ChannelState& channel, Publish& command) {
     if (core_.client_work.is_over()) [[unlikely]] {
         if (yield_if_long(channel, command)) return;
     }
-    if (channel.session->is_mover) [[unlikely]]
+    if (channel.session->traits.moves_messages) [[unlikely]]
         return moves_.perform(channel, command);
     publishing_.publish(channel, command);
 }
@@ -233,31 +293,20 @@ void CoreState::perform(ChannelState& channel, PublishWill& command) {
 }
 
 void CoreState::perform(ChannelState& channel, Perform& command) {
-    // A lost publish has ended the session, whose client will not learn of this method's result.
-    if (channel.session->is_dismissed &&
-        sessions_.order().judge(sender_of(channel)) == CommandOrder::Verdict::requeue)
+    if (has_lost_publish(sessions_, channel)) return;
+    if (!std::holds_alternative<amqp::BasicGet>(*command.method) &&
+        !admits_method(channel, command))
         return;
-    if (!std::holds_alternative<amqp::BasicGet>(*command.method)) {
-        if (core_.client_work.is_over()) return sessions_.yield(channel, std::move(command));
-        core_.client_work.add_method();
-    }
     const auto visit = [&]<class M>(const M& method) {
         if (core_.clustered() && awaits_definitions(channel, method))
             return sessions_.wait_for_definitions(channel, std::move(command));
         Done done;
-        if constexpr (std::is_same_v<M, amqp::BasicReturn>) {
-            // The lane has rejected a publish, and passes the error as a basic.return. The errors
-            // of publishing_.find_exchange() take precedence.
-            const MessageParts parts{
-                ShortView::cut(method.exchange), ShortView::cut(method.routing_key), kNoProperties};
-            const auto found = publishing_.find_exchange(
-                *channel.session, *MessageBuilder::build(core_.pool, parts, {}));
-            const AmqpError own{static_cast<ReplyCode>(method.reply_code), method.reply_text};
-            done = caused_by<amqp::BasicPublish>(found.has_error() ? found.error() : own);
-        } else if constexpr (requires { exchange_methods_.run(channel, method); })
+        if constexpr (requires { exchange_methods_.run(channel, method); })
             done = exchange_methods_.run(channel, method);
         else if constexpr (requires { queue_methods_.run(channel, method); })
             done = queue_methods_.run(channel, method);
+        else if constexpr (requires { deletions_.run(channel, method); })
+            done = deletions_.run(channel, method);
         else if constexpr (requires { basic_.run(channel, method); })
             done = basic_.run(channel, method);
         else
@@ -341,10 +390,10 @@ Result<void> CoreState::take(RemoteNode& peer, PeerItem& item) {
         } else if constexpr (std::is_same_v<Item, PeerRelay>) {
             core_.output.relayed.push_back({peer.id, Relayed::Kind::message, std::move(one.bytes)});
         } else {
-            // Peers handles the first two, and FlowControl the third.
+            // Peers handles the first three, and FlowControl the fourth.
             static_assert(
                 std::is_same_v<Item, PeerHello> || std::is_same_v<Item, PeerNeeds> ||
-                std::is_same_v<Item, PeerAlarm>);
+                std::is_same_v<Item, LimitCounts> || std::is_same_v<Item, PeerAlarm>);
         }
         return {};
     };

@@ -30,6 +30,9 @@ Result<void> CoreState::finish_recovery(Lsn last, Time now) {
             definitions_.change(command, true);
     }
     definitions_.restore();
+    // A cluster's level rises with an entry of its log.
+    if (core_.topology.applied().index == 0 && !core_.topology.vhosts().empty())
+        definitions_.raise_level(kFeatureLevel);
     paging_.reclaim_when_empty();
     sampler_.restore(core_.topology, stats());
     return shards_.restore(recovery_.take_shard_logs(), last);

@@ -1,6 +1,5 @@
 #include "broker/core/core_state.h"
 
-#include "broker/core/api/link_queues.h"
 #include "broker/core/definitions/cluster_state.h"
 #include "broker/core/delivery/deduplication.h"
 #include "broker/core/queue/page_codec.h"
@@ -173,14 +172,12 @@ bool CoreState::reserve_memory(MemoryShare& share, std::uint64_t bytes, std::uin
     return true;
 }
 
-/// A waiting link renews its source in real time, which the test kit's clock outruns.
-static void renew_link_sources(const Sessions& sessions, QueueLimits& limits) {
+/// See OpenChannel::renews_queue.
+static void renew_queues(const Sessions& sessions, QueueLimits& limits) {
     sessions.for_each_channel([&](const ChannelState& channel) {
-        const SessionState& session = *channel.session;
-        if (session.mechanism != kDirectMechanism || !session.vhost ||
-            channel.id.value() != kLinkChannel)
-            return;
-        const QueueEntry* const entry = session.vhost->find_queue(channel.last_queue);
+        const VirtualHost* const vhost = channel.session->vhost;
+        const QueueEntry* const entry =
+            channel.renews_queue && vhost ? vhost->find_queue(channel.last_queue) : nullptr;
         if (entry && entry->here) limits.touch(*entry->here);
     });
 }
@@ -200,7 +197,7 @@ void CoreState::delete_unused_queues() {
 
 void CoreState::on_timer(Time now) {
     core_.now = now;
-    if (core_.observer) renew_link_sources(sessions_, queue_limits_);
+    if (core_.observer) renew_queues(sessions_, queue_limits_);
     consumers_.run_slow_starts();
     service_.check();
     if (core_.serves()) delete_unused_queues();
@@ -216,53 +213,81 @@ void CoreState::on_timer(Time now) {
     if (shards_.any()) settle_up_to(shards_.agreed());
 }
 
-/// Every event source ends here. Hand-outs come first: what is settled by them need not be written.
+/// Every event source ends here.
 TurnOutput& CoreState::end_turn(Time now) {
     core_.now = now;
+    // A correction must be in the same commit as the first message whose time depends on it.
     if (const auto correction = core_.clock.take_correction(now)) [[unlikely]]
         definitions_.store_clock(*correction);
+    resume_long_work();
+    deliver_and_commit();
+    // A closed queue's marker must follow all that this turn has sent to the queue.
+    if (closing_.is_active()) closing_.advance();
+    // The next three steps need to know how far the queues have got in this turn.
+    if (dispatcher_.take_caught_up()) flow_control_.release_if_any();
+    dispatcher_.begin_turn();
+    flow_control_.end_turn();
+    // What has just been delivered need not be paged out.
+    if (core_.commits.enabled()) paging_.page_out_if_needed();
+    if (!core_.all_unacked.parked.empty()) consumers_.warn_of_unacked();
+    // The clean stop lists the delivered messages, so no delivery or requeue may follow it.
+    if (core_.stopping && !stop_ticket_) write_clean_stop();
+    // Until here, a component may still refer to a channel that has failed in this turn.
+    sessions_.end_turn();
+    core_.turn_began.reset();
+    if (core_.clock.differs(now) && core_.to_run.empty()) [[unlikely]]
+        core_.clock.reconcile(now, core_.topology, core_.log);
+    // Any step above can add items for other nodes, and ask for reads.
+    if (!peers_.all().empty()) send_to_peers();
+    read_gate_.end_turn();
+    return core_.output;
+}
+
+/// Continues the work that takes several turns. It comes before the deliveries, so that its
+/// messages go out in this turn, and share its commit.
+inline void CoreState::resume_long_work() {
     if (core_.clustered()) mover_.follow_topology();
+    // The work below has a budget of its own, or new commands could starve it.
     core_.client_work.begin_turn();
     if (administration_.is_importing()) administration_.resume();
     administration_.resume_delayed();
     operations_.resume();
     if (core_.clustered()) catch_up_.resume();
+    // An import may have withdrawn a right, and no consumer may get a message without it.
     if (!core_.changed_users.empty()) revocations_.enforce_changes();
     if (may_go_on()) sessions_.resume_yielded();
+    // The steps above cause events too.
     if (!core_.events.empty()) event_exchange_.publish();
     if (!core_.stopping) trim_caches(core_);
+}
+
+/// Repeats its steps, because a waiter that has run can release commands and messages.
+inline void CoreState::deliver_and_commit() {
     do {
+        // Released acks give consumers credit, and a close waits for its channels' acks.
         if (sessions_.order().has_released()) sessions_.resume_ordered();
         if (changes_.resume_waiting()) flow_control_.release_if_any();
         if (acks_.holds_any()) acks_.release();
         if (sessions_.has_parked_closes()) sessions_.resume_closes(changes_.last_answered());
         if (core_.serves()) dispatcher_.run_all();
+        // A delivery lets a blocked worker publish its result, and makes room for a dead letter.
         if (std::exchange(core_.has_blocked_worker, false)) flow_control_.release_if_any();
         dead_letters_.wake_waiting();
+        // The commit follows the deliveries, because what they have settled need not be written.
+        // It must not cut a transaction in two.
         if (!transactions_.is_under_way() &&
             (snapshot_wanted_ || core_.commits.due(core_.now.monotonic, core_.topology)))
             build_commit();
         consumers_.resume_queues();
     } while (core_.waiters.run_due(core_.commits, *this) || sessions_.order().has_released() ||
              (has_queues_to_run() && dispatcher_.turn_has_room()));
-    if (closing_.is_active()) closing_.advance();
-    if (dispatcher_.take_caught_up()) flow_control_.release_if_any();
-    dispatcher_.begin_turn();
-    flow_control_.end_turn();
-    if (core_.commits.enabled()) paging_.page_out_if_needed();
-    if (!core_.all_unacked.parked.empty()) consumers_.warn_of_unacked();
-    if (core_.stopping && !stop_ticket_) write_clean_stop();
-    sessions_.end_turn();
-    core_.turn_began.reset();
-    if (core_.clock.differs(now) && core_.to_run.empty()) [[unlikely]]
-        core_.clock.reconcile(now, core_.topology, core_.log);
-    if (!peers_.all().empty()) {
-        forwarded_sessions_.send_forwarded_effects();
-        client_limits_.send_counts_to_peers();
-        peers_.end_turn();
-    }
-    read_gate_.end_turn();
-    return core_.output;
+}
+
+/// The first two steps add to the batches that the third one ends.
+void CoreState::send_to_peers() {
+    forwarded_sessions_.send_forwarded_effects();
+    client_limits_.send_counts_to_peers();
+    peers_.end_turn();
 }
 
 /// Null: the queue is gone.

@@ -33,6 +33,7 @@
 #include "broker/core/methods/logins.h"
 #include "broker/core/methods/message_picker.h"
 #include "broker/core/methods/moves.h"
+#include "broker/core/methods/queue_deletions.h"
 #include "broker/core/methods/queue_methods.h"
 #include "broker/core/methods/revocations.h"
 #include "broker/core/methods/session_methods.h"
@@ -246,6 +247,11 @@ private:
         return sessions_.has_yielded() && (core_.stopping || !paging_.holds_up());
     }
     bool has_queues_to_run() const { return !core_.to_run.empty() && core_.serves(); }
+    // These are the three parts of end_turn().
+    void resume_long_work();
+    void deliver_and_commit();
+    void send_to_peers();
+
     void build_commit();
     void on_definitions();
     void delete_unused_queues();
@@ -270,7 +276,16 @@ private:
     void perform(ChannelState& channel, Publish& command);
     void perform(ChannelState& channel, PublishWill& command);
     void perform(ChannelState& channel, Perform& command);
-    void perform(ChannelState& channel, Lease& command);
+    void perform(ChannelState& channel, CheckWrite& command);
+    void perform(ChannelState& channel, PublishRefused& command);
+    void perform(ChannelState& channel, AwaitDurable& command);
+    /// Counts a method against the turn's time. Returns false if it has parked it for a later turn.
+    template <class Command>
+    bool admits_method(ChannelState& channel, Command& command);
+    /// Runs a command that is about a queue, and waits and fails like the method M.
+    template <class M, class Command, class Component>
+    void perform_like(ChannelState& channel, Command& command, ByteView queue, Component& component);
+    Done check_write(const ChannelState& channel, const RoutingTarget& target);
     void publish_once(ChannelState& channel, PublishOnce& command);
     /// `last`: of many commands in one batch.
     void pace(LaneIndex lane, const LaneCommand& last);
@@ -387,15 +402,8 @@ private:
         core_, sessions_, peers_, leader_wait_, ack_barriers_, acks_, enqueuer_, publishing_};
     ExchangeMethods exchange_methods_{core_, changes_, sessions_};
     QueueMethods queue_methods_{
-        core_,
-        sessions_,
-        queue_limits_,
-        dispatcher_,
-        replies_,
-        remote_,
-        definitions_,
-        changes_,
-        closing_};
+        core_, sessions_, queue_limits_, dispatcher_, replies_, remote_, changes_};
+    QueueDeletions deletions_{core_, sessions_, remote_, definitions_, changes_, closing_};
     BasicMethods basic_{
         core_,
         sessions_,

@@ -32,5 +32,6 @@ leveret_library(leveret_mqtt
         node/own_wills.cc
         node/service_parts.cc
         node/table_client.cc
+        node/will_queues.cc
         node/will_rights.cc
     LIBRARIES leveret_mqtt_codec leveret_session Boost::json OpenSSL::Crypto)

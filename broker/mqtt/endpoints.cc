@@ -167,7 +167,6 @@ void answer_client(Call& call, const ClientEntries& entries, const MqttConfig& c
             {"incoming_in_flight", stored.incoming.size()},
             {"outgoing_in_flight", stored.outgoing.size()}};
     }
-    if (vhost->find_queue(will_queue_name(id))) queues.push_back(json_text(will_queue_name(id)));
     call.object(
         {{"client_id", json_text(id)},
          {"vhost", json_text(call.vhost)},

@@ -24,6 +24,8 @@ struct AmqpJob {
     std::vector<amqp::Method> methods;
     /// Published as mandatory, with a confirm; null: nothing.
     MessagePtr publish;
+    /// It takes the place of a publish that has a fault (see PublishRefused).
+    std::optional<std::pair<RoutingTarget, amqp::AmqpError>> refusal = std::nullopt;
     /// basic.get, until there is no more, or so many octets have come.
     Bytes get_queue;
     std::uint64_t gets_max = 0;

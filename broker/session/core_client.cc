@@ -22,11 +22,12 @@ void CoreClient::close(std::vector<SlotProgress> progress) {
     submit(CloseSession{id_, std::move(progress)});
 }
 
-bool CoreClient::open_channel(ChannelId channel, bool wants_answer, bool is_exempt) {
+bool CoreClient::open_channel(
+    ChannelId channel, bool wants_answer, bool is_exempt, bool renews_queue) {
     if (is_open(channel)) return false;
     if (open_channels_.size() <= channel.value()) open_channels_.resize(channel.value() + 1U);
     open_channels_[channel.value()] = true;
-    submit(OpenChannel{id_, channel, wants_answer && limits_channels_, is_exempt});
+    submit(OpenChannel{id_, channel, wants_answer && limits_channels_, is_exempt, renews_queue});
     return true;
 }
 

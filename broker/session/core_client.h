@@ -47,8 +47,10 @@ public:
 
     /// Returns false, and does nothing, if the channel is open. The core answers with
     /// channel.open-ok only if `wants_answer` is set and limits_channels(). OpenChannel explains
-    /// `is_exempt`.
-    bool open_channel(ChannelId channel, bool wants_answer = false, bool is_exempt = false);
+    /// the other flags.
+    bool open_channel(
+        ChannelId channel, bool wants_answer = false, bool is_exempt = false,
+        bool renews_queue = false);
     /// Drops the channel's pending deliveries. The answer is ChannelClosed.
     void close_channel(ChannelId channel, std::vector<SlotProgress> progress = {});
     /// A channel that the core has failed is not open.

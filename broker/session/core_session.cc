@@ -37,11 +37,10 @@ void CoreSession::begin() {
     login.owner = login_.owner;
     login.peer = login_.peer;
     login.traits = login_.traits;
+    login.traits.chooses_prefetch = true;
     core_.log_in(std::move(login));
     constexpr std::uint16_t channel_max = std::numeric_limits<std::uint16_t>::max();
-    amqp::Table properties;
-    if (login_.nacks_on_alarm) properties.add_bool(kNackOnAlarm, true);
-    core_.open_vhost({login_.vhost, std::move(properties), channel_max, 0, 0});
+    core_.open_vhost({login_.vhost, {}, channel_max, 0, 0});
 }
 
 ChannelId CoreSession::open(std::shared_ptr<ChannelUser> user) {

@@ -47,8 +47,6 @@ struct LocalLogin {
     bool owner = false;
     /// The log calls the session by this name.
     Bytes peer;
-    /// During a memory or disk alarm, publishes are nacked instead of delayed.
-    bool nacks_on_alarm = false;
     ProtocolTraits traits = {};
 };
 
@@ -74,6 +72,10 @@ public:
         ChannelId channel, std::uint64_t seqno, MessagePtr message, bool mandatory = false) {
         core_.publish(channel, seqno, std::move(message), mandatory);
     }
+    /// See PublishRefused.
+    void refuse_publish(ChannelId channel, RoutingTarget target, amqp::AmqpError error) {
+        core_.submit(PublishRefused{id(), channel, std::move(target), std::move(error)});
+    }
     /// See PublishOnce.
     void publish_once(ChannelId channel, std::uint64_t seqno, DeduplicatedSend send);
     void consume(ChannelId channel, ConsumerSlot slot, const Bytes& queue);
@@ -85,6 +87,10 @@ public:
     }
     /// The reply is on_confirm() with `number`, once the leases are durable.
     void lease(ChannelId channel, std::uint64_t number, std::vector<LeasedMessage> messages);
+    /// See AwaitDurable.
+    void await_durable(ChannelId channel, std::uint64_t number) {
+        core_.submit(AwaitDurable{id(), channel, number});
+    }
     /// Delivers the messages that clients have held since before the restart to `slot`, which must
     /// be free. The reply is on_confirm() with `number`.
     void take_held(ChannelId channel, ConsumerSlot slot, std::uint64_t number, const Bytes& queue);

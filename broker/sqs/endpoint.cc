@@ -37,16 +37,20 @@ const broker::Unacked* find_unacked(
     return consumer ? consumer->unacked.find(index) : nullptr;
 }
 
+constexpr broker::ProtocolTraits kEndpointTraits{
+    .confirm_needs_route = true,
+    .nacks_on_alarm = true,
+    .redrives_messages = true,
+    .times_own_messages = true,
+    .has_no_consumer_timeout = true};
+
 }  // namespace
 
 Endpoint::Endpoint(EndpointParts parts)
     : parts_(std::move(parts)),
       session_(
-          parts_.submit, {.vhost = parts_.vhost,
-                          .owner = true,
-                          .peer = "SQS",
-                          .nacks_on_alarm = true,
-                          .traits = {.confirm_needs_route = true}}),
+          parts_.submit,
+          {.vhost = parts_.vhost, .owner = true, .peer = "SQS", .traits = kEndpointTraits}),
       lapsed_(lapsed_entries_max(parts_.lapsed_bytes_max)),
       moves_(
           {session_,

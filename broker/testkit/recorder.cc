@@ -357,9 +357,9 @@ void Recorder::on_command(broker::LaneIndex lane, const broker::LaneCommand& any
     const broker::ChannelId id = channel_of(any);
     if (const auto* const open = std::get_if<broker::OpenVhost>(&any)) {
         client->vhost = open->request->vhost;
-        const char* const key = client->traits.has_client_id ? "client_id" : "connection_name";
-        const auto name = open->request->client_properties.find(key);
+        const auto name = open->request->client_properties.find("connection_name");
         if (const auto text = name ? name->string() : std::nullopt) client->name = *text;
+        if (!open->request->client_id.empty()) client->name = open->request->client_id;
     } else if (std::holds_alternative<broker::CloseSession>(any)) {
         add_close(*client, id, client->take_error(id), by_client);
         client->is_open = false;
@@ -400,10 +400,10 @@ void Recorder::add_client(broker::LaneIndex lane, const broker::Login& login) {
     client.traits = request.traits;
     client.name = request.peer.empty() ? "HTTP API" : request.peer;
     const ByteView family = request.traits.family;
-    client.protocol = lane == kSocketLane     ? (family.empty() ? "amqp" : family)
-                      : request.peer == "SQS" ? "sqs"
-                      : request.peer.empty()  ? "http"
-                                              : "internal";
+    client.protocol = lane == kSocketLane                 ? (family.empty() ? "amqp" : family)
+                      : request.traits.times_own_messages ? "sqs"
+                      : request.peer.empty()              ? "http"
+                                                          : "internal";
     if (client.is_sqs()) sqs_lane_ = lane;
 }
 

@@ -88,8 +88,8 @@ private:
     }
     void answer(const OpenVhost& /*open*/) { effects_.emplace_back(VhostOpened{kId}); }
     void answer(const CloseSession& /*close*/) { effects_.emplace_back(SessionClosed{kId}); }
-    void answer(const Lease& lease) {
-        effects_.emplace_back(Confirm{kId, lease.channel, false, lease.number, lease.number});
+    void answer(const AwaitDurable& wait) {
+        effects_.emplace_back(Confirm{kId, wait.channel, false, wait.number, wait.number});
     }
     void answer(const Cancel& cancel) {
         consumers_.erase(cancel.slot);
@@ -97,14 +97,18 @@ private:
     }
 
     void answer(const Perform& perform) {
-        const auto* const bind = std::get_if<amqp::QueueBind>(perform.method.get());
-        const auto* const check = std::get_if<amqp::BasicReturn>(perform.method.get());
-        if ((bind && bind->routing_key == "denied") || (check && check->routing_key == "denied"))
-            fail(perform.channel, amqp::ReplyCode::access_refused);
-        else if (check)
-            fail(perform.channel, static_cast<amqp::ReplyCode>(check->reply_code));
+        if (const auto* const bind = std::get_if<amqp::QueueBind>(perform.method.get()))
+            check(perform.channel, bind->routing_key);
         else if (!std::holds_alternative<amqp::ConfirmSelect>(*perform.method))
             reply(perform.channel);
+    }
+    void answer(const CheckRead& read) { check(read.channel, read.target->routing_key); }
+    void answer(const CheckWrite& write) { check(write.channel, write.target->routing_key); }
+    void answer(const BindAll& bind) { reply(bind.channel); }
+    void answer(const LeaveGroup& leave) { reply(leave.channel); }
+    void answer(const DeleteLeftover& deletion) { reply(deletion.channel); }
+    void check(ChannelId channel, ByteView key) {
+        key == "denied" ? fail(channel, amqp::ReplyCode::access_refused) : reply(channel);
     }
 
     void answer(const WriteTable& write) { answer(static_cast<const Publish&>(write)); }

@@ -4,4 +4,4 @@ leveret_command_test(Layers COMMAND /usr/bin/python3 -B layers.py LABELS quick t
 leveret_python_test(LayersTest layers_test LABELS quick tidy)
 leveret_python_test(Documents documents_test LABELS docs quick tidy)
 leveret_python_test(ConfigReaders config_readers_test LABELS config quick tidy)
-leveret_python_test(FeatureNames feature_names_test LABELS quick tidy)
+leveret_python_test(Disguises disguises_test LABELS quick tidy)

@@ -1,7 +1,6 @@
 // ObjectWalk: a walk over connections, queues and exchanges in steps, between which anything may change. The core's thread only.
 #pragma once
 
-#include "broker/core/api/guest.h"
 #include "broker/core/context/session_state.h"
 #include "broker/core/topology/topology.h"
 
@@ -26,7 +25,7 @@ bool resume_map(
 
 /// Returns whether the session stands for a client of another node.
 inline bool is_guest(const SessionState& session) {
-    return session.internal && session.client_properties.find(kGuestNode);
+    return session.origin_node.has_value();
 }
 
 /// Returns whether the session belongs to a client of this node or of another one.

@@ -28,7 +28,7 @@ void QueueReset::drop_unacknowledged() {
     std::vector<ChannelState*> holding_copies;
     sessions_.for_each_channel([&](ChannelState& channel) {
         const SessionState& session = *channel.session;
-        const bool keeps_copies = session.internal && !sessions_.is_forwarded(session);
+        const bool keeps_copies = session.traits.times_own_messages;
         bool holds = false;
         const auto drop = [&](ConsumerSlot slot, UnackedList& list) {
             if (!list.oldest()) return;

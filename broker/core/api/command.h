@@ -9,6 +9,7 @@
 #include "broker/core/message/deduplication_id.h"
 #include "broker/core/message/message.h"
 #include "broker/core/message/message_lease.h"
+#include "protocol/amqp/amqp_error.h"
 #include "protocol/amqp/method.h"
 #include "protocol/amqp/table.h"
 #include "protocol/base/boxed.h"
@@ -70,8 +71,10 @@ struct LoginRequest {
     /// No client's connection: the broker itself acts in the name of this user, who has proved to be it elsewhere. It is not listed, and
     /// counts for no limit.
     bool internal = false;
-    /// ... or in nobody's name, with every right. A connection that is not internal moves messages in (methods/moves.h).
+    /// ... or in nobody's name, with every right.
     bool owner = false;
+    /// The session stands for a client of the node with this name (see ForwardedSessions).
+    std::optional<Bytes> origin_node = std::nullopt;
     /// The certificate is the proof, there is no password (EXTERNAL).
     bool by_certificate = false;
     /// A link renounces the rights of these tags if its author lacks them (see direct_login.h).
@@ -97,9 +100,6 @@ struct Login {
     Boxed<LoginRequest> request;
 };
 
-/// A client property of an internal session. An alarm nacks the session's publishes at once.
-inline constexpr ByteView kNackOnAlarm = "nack_on_alarm";
-
 /// What the handshake has settled.
 struct VhostRequest {
     Bytes vhost;
@@ -109,6 +109,8 @@ struct VhostRequest {
     std::uint16_t heartbeat_s = 0;
     /// Null where nothing is encrypted.
     std::shared_ptr<const TlsPeer> tls = nullptr;
+    /// It replaces {client_id} in topic permissions, and is empty if the protocol has no such ID.
+    Bytes client_id = {};
 };
 
 /// connection.open. Answer: VhostOpened or SessionFailed.
@@ -125,6 +127,9 @@ struct OpenChannel {
     /// The broker briefly needs the channel to finish a client's work, so no limit refuses it or
     /// counts it.
     bool is_exempt = false;
+    /// The client declares its queue on this channel at short intervals, to keep it from expiring.
+    /// The core does that for it when the test kit's clock jumps.
+    bool renews_queue = false;
 };
 
 /// channel.close of the client, or an error that the lane found. Answer: ChannelClosed,
@@ -169,6 +174,96 @@ struct Perform {
     SessionId session;
     ChannelId channel;
     std::unique_ptr<amqp::Method> method;
+};
+
+/// Names where a client publishes, or with which key it binds.
+struct RoutingTarget {
+    Bytes exchange;
+    Bytes routing_key;
+};
+
+/// Checks the permissions that a binding would need. Answer: Reply(access.request-ok), or
+/// ChannelFailed.
+struct CheckRead {
+    SessionId session;
+    ChannelId channel;
+    Boxed<RoutingTarget> target;
+};
+
+/// Does the same for a publish. It also fails if the exchange does not exist.
+struct CheckWrite {
+    SessionId session;
+    ChannelId channel;
+    Boxed<RoutingTarget> target;
+};
+
+/// The lane has found a fault in a publish. Answer: ChannelFailed, with the error of CheckWrite if
+/// there is one, and otherwise with this one.
+struct PublishRefused {
+    SessionId session;
+    ChannelId channel;
+    Boxed<RoutingTarget> target;
+    Boxed<amqp::AmqpError> error;
+};
+
+struct BindingKeys {
+    Bytes queue;
+    Bytes exchange;
+    std::vector<Bytes> keys;
+};
+
+/// Binds all keys in one change of the topology, or none of them. Answer: Reply(queue.bind-ok).
+struct BindAll {
+    SessionId session;
+    ChannelId channel;
+    Boxed<BindingKeys> bindings;
+};
+
+/// The session joins the shared subscription with this queue. From the channel's next declaration
+/// of the queue until the channel is closed, no LeaveGroup deletes it. There is no answer.
+struct JoinGroup {
+    SessionId session;
+    ChannelId channel;
+    Boxed<Bytes> queue;
+};
+
+/// Deletes the queue of a shared subscription, which needs no permission. It fails if the queue has
+/// a consumer, or if another member has left later or is joining. Answer: Reply(queue.delete-ok).
+struct LeaveGroup {
+    SessionId session;
+    ChannelId channel;
+    Boxed<Bytes> queue;
+};
+
+/// Deletes a queue that an earlier connection of the same client may have left, even an exclusive
+/// one at another node. Only an existing queue needs a permission, because each check may cost a
+/// request to a login backend. Answer: Reply(queue.delete-ok).
+struct DeleteLeftover {
+    SessionId session;
+    ChannelId channel;
+    Boxed<Bytes> queue;
+};
+
+/// The client is closing the channel, so its consumers get nothing more. Unlike a cancel, that
+/// deletes no queue. There is no answer.
+struct StopDeliveries {
+    SessionId session;
+    ChannelId channel;
+};
+
+/// Answer: Reply(channel.flow-ok), when the channel's last attempt is on disk (see
+/// delivery/attempts.h).
+struct AwaitAttempt {
+    SessionId session;
+    ChannelId channel;
+};
+
+/// Answer: Confirm of `number`, when all earlier commands of the channel are durable, including its
+/// acks at other nodes.
+struct AwaitDurable {
+    SessionId session;
+    ChannelId channel;
+    std::uint64_t number = 0;
 };
 
 /// basic.consume, its consumer tag filled in by the lane. Answer: Reply(basic.consume-ok) unless no_wait.
@@ -306,7 +401,6 @@ struct LeasedMessage {
 };
 
 /// These messages belong to clients until a time, whatever becomes of this process. Answer: Confirm of `number`, when that is durable; 0: none.
-/// Without messages, it is confirmed when all earlier commands are durable.
 struct Lease {
     SessionId session;
     ChannelId channel;
@@ -413,7 +507,9 @@ struct AnnounceSettle {
 using LaneCommandVariant = std::variant<
     Publish, WriteTable, PublishWill, Settle, DeliveriesTaken, Perform, Consume, Cancel, Recover,
     OpenChannel, CloseChannel, Login, OpenVhost, CloseSession, Lease, TakeHeld, Attach, Pick,
-    PublishOnce, AnnounceSettle, PublishDiscarded, ErrorAnswered>;
+    PublishOnce, AnnounceSettle, PublishDiscarded, ErrorAnswered, CheckRead, CheckWrite,
+    PublishRefused, BindAll, JoinGroup, LeaveGroup, DeleteLeftover, StopDeliveries, AwaitAttempt,
+    AwaitDurable>;
 
 /// What moves and destroys it is compiled once, not in each file that does so.
 class LaneCommand : public LaneCommandVariant {

@@ -13,6 +13,9 @@ namespace lvt::broker {
 inline constexpr ByteView kDirectMechanism = "DIRECT";
 /// Such a connection is listed with this user, as in RabbitMQ.
 inline constexpr ByteView kDirectUser = "none";
+/// Such a connection consumes on this channel, and declares its source there while it waits. If it
+/// closes the channel, its unacknowledged messages count as never delivered.
+inline constexpr std::uint16_t kLinkChannel = 1;
 /// With this client property, such a connection may exceed max_message_size. A shovel needs that
 /// to park a message that is too large for its destination.
 inline constexpr ByteView kLiftsSizeLimit = "lifts_size_limit";

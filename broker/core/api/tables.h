@@ -41,24 +41,6 @@ inline constexpr ShortView kWillUpdateType = "update";
 /// A write with this `type` always fits. A retained will has it, because it takes the place of the
 /// will's entry.
 inline constexpr ShortView kEndedWillType = "ended";
-/// The queues of stored sessions have this prefix.
-inline constexpr ByteView kSessionQueuePrefix = "mqtt-subscription-";
-/// This value in the reserved field marks a method of an MQTT session. Its queue.delete with
-/// if-unused ends a shared subscription, and needs no permission. That fails if another member has
-/// left later, or has declared the queue on a channel that is still open.
-inline constexpr std::uint16_t kByGroupMember = 0xFFFF;
-/// With this value there, a queue.bind only checks the read permissions for its exchange and key.
-inline constexpr std::uint16_t kOnlyReadCheck = 0xFFFE;
-/// Earlier versions have let wills wait for their delay in queues with this prefix.
-inline constexpr ByteView kWillQueuePrefix = "mqtt-will-";
-/// The queues of shared subscriptions have that prefix and this suffix.
-inline constexpr ByteView kSharedQueueSuffix = "-shared";
-/// A shared subscription's queue with this x-expires is deleted with its last consumer, like an
-/// auto-delete queue, but can be replicated. A persistent session changes x-expires when it joins.
-inline constexpr std::uint32_t kCleanGroupExpirySeconds = 30;
-/// With this argument, which is an array, a queue.bind of an MQTT session binds all these keys in one
-/// change of the topology, or none of them.
-inline constexpr ShortView kBindingKeysArgument = "x-binding-keys";
 /// The core reads these two headers for delivery/resent_publishes.h. The second has the number that
 /// identifies a message of QoS 2. It is even if a repeat of the packet has the same, and else odd.
 inline constexpr ShortView kRetainHeader = "x-mqtt-retain";

@@ -25,8 +25,7 @@ std::optional<MetadataCommand> without_cluster(const MetadataCommand& command) {
         std::holds_alternative<NoteApplied>(command) ||
         std::holds_alternative<BeginSeed>(command) || std::holds_alternative<ForgetNode>(command) ||
         std::holds_alternative<BeginRun>(command) || std::holds_alternative<FoundShards>(command) ||
-        std::holds_alternative<ChangeShard>(command) ||
-        std::holds_alternative<RaiseFeatureLevel>(command);
+        std::holds_alternative<ChangeShard>(command);
     if (of_cluster) return std::nullopt;
     const auto* const exchange = std::get_if<PutExchange>(&command);
     if (exchange && !exchange->durable) return std::nullopt;
@@ -130,6 +129,8 @@ storage::StateSnapshot make_snapshot(
     out.u8(kMetadataFormat);
     out.u64(commits.metadata_version());
     out.u64(topology.next_queue_uid().value() - 1);
+    // A cluster's commands begin with its level.
+    if (!clustered) out.long_string(encode_metadata(RaiseFeatureLevel{topology.feature_level()}));
     for (MetadataCommand& command :
          clustered ? topology.cluster_commands() : topology.durable_commands()) {
         // The snapshot covers a shard's log only as far as durable commits have recorded it.

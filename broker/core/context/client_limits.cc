@@ -14,8 +14,8 @@ using amqp::ReplyCode;
 namespace {
 
 std::uint64_t counted_channels(const SessionState& session) {
-    // Other sessions have no exempt channels, but can have thousands of ordinary ones.
-    if (!session.traits.has_will) return session.channels.size();
+    // A session can have thousands of ordinary channels.
+    if (!session.has_exempt_channels) return session.channels.size();
     return static_cast<std::uint64_t>(std::ranges::count_if(
         session.channels, [](const auto& one) { return !one.second->is_exempt; }));
 }
@@ -86,13 +86,8 @@ void ClientLimits::send_counts_to_peers() {
     stale_ = false;
     sent_changes_ = changes;
     const LimitCounts own = own_counts();
-    const Bytes counts = own.encode();
     for (const auto& [id, peer] : peers_.all()) {
-        const bool has_changed = peer->limit_counts_sent != counts &&
-                                 (own != LimitCounts{} || !peer->limit_counts_sent.empty());
-        if (!peer->up || !has_changed) continue;
-        peer->limit_counts_sent = counts;
-        send_aside(*peer, core_.pool, kLimitCounts, counts);
+        if (peer->up && std::exchange(peer->limit_counts_sent, own) != own) tell(*peer, own);
     }
 }
 

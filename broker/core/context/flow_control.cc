@@ -202,7 +202,7 @@ void FlowControl::block(SessionState& session) {
 void FlowControl::hold_back(ChannelState& channel, LaneCommand command) {
     SessionState& session = *channel.session;
     const std::uint64_t seqno = publish_in(command)->publish_seqno;
-    if (session.internal && seqno && session.client_properties.find(kNackOnAlarm)) {
+    if (seqno && session.traits.nacks_on_alarm) {
         core_.effects(session.lane).push_back(nack(channel, seqno));
         ++nacks_;
         return;

@@ -1,7 +1,5 @@
 #include "broker/core/context/own_queue_share.h"
 
-#include "broker/core/api/link_queues.h"
-#include "broker/core/api/tables.h"
 #include "broker/core/topology/topology.h"
 #include "protocol/base/log_text.h"
 
@@ -18,9 +16,7 @@ constexpr std::int64_t kMeasuredPerMs = 100;
 constexpr Milliseconds kShareWarningInterval{60'000};
 
 bool is_own_queue(const QueueEntry& queue) {
-    return queue.persistent && !queue.is_stream &&
-           (queue.name.starts_with(kSessionQueuePrefix) ||
-            is_link_queue(queue.name, queue.arguments));
+    return queue.persistent && !queue.is_stream && queue.rules().shares_disk_quarter;
 }
 
 std::uint64_t bytes_on_this_node(const QueueEntry& queue) {

@@ -14,14 +14,6 @@ namespace {
 /// A stream ends if more of its batches wait for this node's metadata to catch up.
 constexpr std::uint64_t kHeldBytesMax = std::uint64_t{64} << 20;
 
-Result<void> read_limit_counts(ByteView text, LimitCounts& into) {
-    std::optional<LimitCounts> counts = LimitCounts::decode(text);
-    if (!counts)
-        return Error{ErrorKind::corrupt, "its connection and channel counts are malformed"};
-    into = std::move(*counts);
-    return {};
-}
-
 }  // namespace
 
 RemoteNode& Peers::of(cluster::NodeId id) {
@@ -79,7 +71,7 @@ void Peers::end_stream(RemoteNode& peer) {
     peer.refused_imports.clear();
     peer.alarm = {};
     peer.limit_counts = {};
-    peer.limit_counts_sent.clear();
+    peer.limit_counts_sent = {};
     core_.output.relayed.push_back({peer.id, Relayed::Kind::unreachable, {}});
     listener_.on_stream_ended(peer);
 }
@@ -145,8 +137,9 @@ Result<void> Peers::handle_item(RemoteNode& peer, PeerItem& item) {
         peer.needed_index = needs->index;
         return {};
     }
-    if (const auto* const aside = std::get_if<PeerDirectReply>(&item)) {
-        if (aside->name == kLimitCounts) return read_limit_counts(aside->vhost, peer.limit_counts);
+    if (auto* const counts = std::get_if<LimitCounts>(&item)) {
+        peer.limit_counts = std::move(*counts);
+        return {};
     }
     return listener_.take(peer, item);
 }

@@ -26,13 +26,6 @@ const std::vector<Grant>& grants_for(const Grants& grants, Right right) {
                                      : grants.read;
 }
 
-/// Returns an empty text unless the session's protocol has client IDs.
-ByteView client_id_of(const SessionState& session) {
-    if (!session.traits.has_client_id) return {};
-    const auto id = session.client_properties.find(kClientIdProperty);
-    return id ? id->string().value_or("") : "";
-}
-
 /// If no answer is known, it refuses, and leaves the question to AccessGate.
 AccessAnswer decide_access(const SessionState& session, AccessQuestion question) {
     AccessAttempt* const attempt = session.access ? session.access->running : nullptr;
@@ -129,10 +122,9 @@ Done check_topic_right(
     ByteView key) {
     if (exchange.type() != ExchangeType::topic || session.owner) return {};
     const Bytes& vhost = session.vhost->name();
-    const ByteView client_id = client_id_of(session);
-    // MQTT binds with exact keys (api/dotted_topic.h), but permissions are about routing keys.
+    const ByteView client_id = session.client_id;
     Bytes routing_key;
-    if (session.traits.has_client_id && key.contains('/')) {
+    if (session.traits.binds_exact_keys && key.contains('/')) {
         std::ranges::replace(routing_key = key, '/', '.');
         key = routing_key;
     }

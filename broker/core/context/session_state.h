@@ -127,6 +127,8 @@ struct ChannelState {
     std::uint64_t prefetch = 0;
     /// basic.qos with global.
     Credit credit;
+    /// That limit is the configured one, and not the client's.
+    bool has_default_limit = false;
     /// By slot; null where none is.
     std::vector<std::unique_ptr<Consumer>> consumers;
     /// Slot 0.
@@ -145,6 +147,8 @@ struct ChannelState {
     EndedBy ended_by = EndedBy::client;
     /// The empty queue name stands for it.
     Bytes last_queue;
+    /// See JoinGroup.
+    Bytes joined_group;
     /// See Moves::import_message.
     bool refuses_moves = false;
     /// See WriteTable::depends_on.
@@ -169,8 +173,9 @@ struct ChannelState {
     bool awaits_proposal = false;
     /// What the command at the front of `deferred` waits for (see Sessions::park).
     ParkReason parked = ParkReason::none;
-    /// See OpenChannel::is_exempt.
+    /// See OpenChannel for these two.
     bool is_exempt = false;
+    bool renews_queue = false;
     std::list<DeferredCommand> deferred;
     /// Publishes pass these acks, and all other commands wait for them. See Acks.
     std::list<HeldAck> held_acks;
@@ -203,6 +208,7 @@ struct SessionState : Principal {
     /// See LoginRequest.
     ByteView protocol;
     ProtocolTraits traits;
+    std::optional<Bytes> origin_node;
     Bytes mechanism;
     /// "127.0.0.1:53211" and "127.0.0.1:5672".
     Bytes peer;
@@ -217,7 +223,10 @@ struct SessionState : Principal {
     /// Never null; its lane counts in it.
     std::shared_ptr<const ConnectionStats> stats;
     Sampled sampled;
+    /// Only listings and events show these.
     amqp::Table client_properties;
+    /// See VhostRequest.
+    Bytes client_id;
     MemoryShare memory;
     std::uint16_t channel_max = 0;
     std::uint32_t frame_max = 0;
@@ -273,11 +282,8 @@ struct SessionState : Principal {
     bool internal = false;
     bool owner = false;
     bool renounces_monitoring = false;
-    /// The client is a link or a drain, which deletes the originals of what it publishes.
-    bool is_mover = false;
-
-    /// Its publishes go into the queue that their channel declared last: see methods/moves.h.
-    bool moves_in() const { return owner && !internal && mechanism != kDirectMechanism; }
+    /// It has opened a channel with OpenChannel::is_exempt.
+    bool has_exempt_channels = false;
 
     bool is_throttled(ThrottleReason reason) const {
         return (throttle_reasons & static_cast<std::uint8_t>(reason)) != 0;

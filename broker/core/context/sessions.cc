@@ -265,7 +265,7 @@ void Sessions::cut_off(SessionState& session, const char* reason) {
 
 void Sessions::deny_close(const ChannelKey& key, const char* reason) {
     SessionState* const session = find(key.lane, key.session);
-    if (session && session->moves_in()) return force_close(*session, reason);
+    if (session && session->traits.imports_messages) return force_close(*session, reason);
     if (!session || session->internal || !core_.options.close_barrier) return;
     if (!session->close_denial) session->close_denial = reason;
 }

@@ -77,7 +77,7 @@ public:
     /// Returns true if the session is never refused memory, because it belongs to the broker or its
     /// operator, or because another node has admitted its client.
     bool is_always_admitted(const SessionState& session) const {
-        return session.internal || session.moves_in() || is_forwarded(session);
+        return session.internal || session.traits.imports_messages;
     }
     /// Returns the bytes of the unacknowledged messages that clients have from basic.get.
     std::uint64_t got_bytes() const { return got_bytes_; }

@@ -105,14 +105,10 @@ void ClusterChanges::extend_log(std::uint64_t entries) {
         (void)propose(ChangeDefinitions{}, Proposal::Nothing{});
 }
 
-void ClusterChanges::raise_level(FeatureLevel level) {
-    if (!core_.topology.supports(level)) definitions_.change(RaiseFeatureLevel{level}, true);
-}
-
 std::vector<MetadataCommand> ClusterChanges::complete(
     const ClusterEntry& entry, ChangeDefinitions& request) {
     const Topology& topology = core_.topology;
-    raise_level(level_of_proposal(entry.command));
+    definitions_.raise_level(level_of_proposal(entry.command));
     check_expectation(topology, request);
     add_ended_queues(topology, request);
     std::erase_if(request.commands, [&](const MetadataCommand& command) {

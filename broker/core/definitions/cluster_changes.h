@@ -87,7 +87,6 @@ private:
     Proposal::Client answering(const Answer& answer);
     void fail(ChannelState& channel, amqp::AmqpError error);
     void apply_entry(const ClusterEntry& entry);
-    void raise_level(FeatureLevel level);
     /// Gives the request of a valid entry the form in which it is applied. Returns further changes.
     std::vector<MetadataCommand> complete(const ClusterEntry& entry, ChangeDefinitions& request);
     void note_unsettled(const ChangeDefinitions& request, std::uint64_t index);

@@ -4,6 +4,7 @@
 #include "broker/core/api/tables.h"
 #include "broker/core/context/client_limits.h"
 #include "broker/core/context/sessions.h"
+#include "broker/core/definitions/conversions.h"
 #include "broker/core/definitions/definition_check.h"
 #include "broker/core/definitions/definition_events.h"
 #include "broker/core/definitions/old_entries.h"
@@ -65,6 +66,12 @@ void Definitions::change(const MetadataCommand& command, bool durable) {
         const Exchange* const exchange = vhost ? vhost->find_exchange(name) : nullptr;
         if (exchange) change(DeleteExchange{vhost_name, name}, exchange->durable);
     }
+}
+
+void Definitions::raise_level(FeatureLevel level) {
+    if (core_.topology.feature_level() >= level) return;
+    for (MetadataCommand& command : conversions_to(level, core_.topology)) define(command, nullptr);
+    change(RaiseFeatureLevel{level}, true);
 }
 
 AdminReply Definitions::define_all(ChangeDefinitions& request, SessionState* client) {

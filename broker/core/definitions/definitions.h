@@ -31,6 +31,8 @@ public:
 
     /// Applies a validated command. `client` is the requesting session, or null if it is not local.
     void define(MetadataCommand& command, SessionState* client = nullptr);
+    /// Converts the definitions and stores their new level, unless they have reached it.
+    void raise_level(FeatureLevel level);
     /// Validates and applies the commands in order, and stops at the first invalid one.
     AdminReply define_all(ChangeDefinitions& request, SessionState* client = nullptr);
     /// Applies the command to the topology, and writes it to the journal if it is `durable` or the

@@ -1,7 +1,6 @@
-// The queue of an MQTT session is the only one whose x-expires a declaration may change.
+// How a declaration changes the x-expires of a queue (see RoleRules::changes_expiry).
 #pragma once
 
-#include "broker/core/topology/clean_group.h"
 #include "broker/core/topology/queue_arguments.h"
 #include "broker/core/topology/topology.h"
 
@@ -21,11 +20,13 @@ inline amqp::Table with_expiry_of(const amqp::Table& declared, const QueueEntry&
 /// The levels keep the result of an entry that an earlier version has written.
 inline bool changes_session_expiry(
     const Topology& topology, const PutQueue& command, const QueueEntry& queue) {
+    const QueueRole role = role_of(queue.name, command.arguments, queue.is_stream);
     // A clean member may have proposed a group's queue just after a persistent one.
-    if (topology.supports(FeatureLevel::v0_5) && is_clean_group(queue.name, command.arguments))
-        return false;
-    return command.uid.value() == 0 && command.durable && !command.exclusive && queue.persistent &&
-           queue.name.starts_with(kSessionQueuePrefix) && topology.supports(FeatureLevel::v0_4) &&
+    const bool may_change =
+        rules_of(role).changes_expiry ||
+        (role == QueueRole::clean_group && !topology.supports(FeatureLevel::v0_5));
+    return may_change && command.uid.value() == 0 && command.durable && !command.exclusive &&
+           queue.persistent && topology.supports(FeatureLevel::v0_4) &&
            changes_only_expiry(command.arguments, queue.arguments);
 }
 

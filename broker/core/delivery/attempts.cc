@@ -1,6 +1,5 @@
 #include "broker/core/delivery/attempts.h"
 
-#include "broker/core/delivery/leases.h"
 #include "protocol/base/log_text.h"
 
 namespace lvt::broker {
@@ -45,7 +44,7 @@ void store_attempt(CoreContext& core, ChannelState& channel, const Unacked& olde
     Queue* const queue = core.topology.find_queue(oldest.queue);
     // The SQS endpoint stores the count with a lease, when a client has received the message.
     if (!queue || !needs_stored_attempt(core, *queue, oldest.entry) ||
-        times_its_own_messages(core, channel))
+        channel.session->traits.times_own_messages)
         return;
     core.commits.add_open_attempt(*queue, oldest.entry);
     channel.attempt_ticket = core.commits.ticket();

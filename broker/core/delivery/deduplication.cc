@@ -238,7 +238,7 @@ void load_filter(Queue& queue) {
 }
 
 bool remembers_packets(const QueueEntry& queue) {
-    return !queue.settings.deduplicates && is_subscriber_queue(queue);
+    return !queue.settings.deduplicates && queue.rules().takes_resent_publishes;
 }
 
 Screening screen_packet(const CoreContext& core, Queue& queue, const DeduplicationKey& identity) {

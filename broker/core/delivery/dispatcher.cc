@@ -152,7 +152,7 @@ void Dispatcher::open(Queue& queue) {
         if (is_retry) [[unlikely]] {
             // The SQS endpoint stores the count with a lease, when a client has the message.
             const bool counts =
-                !consumer->no_ack && !times_its_own_messages(core_, *consumer->channel);
+                !consumer->no_ack && !consumer->channel->session->traits.times_own_messages;
             if (awaits_attempt(queue, counts ? &consumer->unacked : nullptr)) {
                 queue.consumers.put_back(*consumer);
                 break;

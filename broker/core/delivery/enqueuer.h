@@ -40,7 +40,8 @@ inline bool has_original(const Message& message) {
 
 /// A link that asks for no confirm never learns of a rejection.
 inline Origin origin_of(const SessionState& session, const Publish& command) {
-    return session.is_mover && command.publish_seqno ? Origin::mover : Origin::publisher;
+    return session.traits.moves_messages && command.publish_seqno ? Origin::mover
+                                                                  : Origin::publisher;
 }
 
 struct Enqueued {

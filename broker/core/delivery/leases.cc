@@ -2,7 +2,6 @@
 
 #include "broker/core/delivery/consumers.h"
 #include "broker/core/message/message_copy.h"
-#include "broker/core/topology/queue_attributes.h"
 
 namespace lvt::broker {
 
@@ -18,12 +17,6 @@ Milliseconds elapsed_at(const CoreContext& core, std::uint64_t until_ms, Millise
 }
 
 }  // namespace
-
-bool times_its_own_messages(const CoreContext& core, const ChannelState& channel) {
-    // The only other internal sessions are the forwarded ones, which are in the last lane.
-    const SessionState& session = *channel.session;
-    return session.internal && session.lane + std::size_t{1} < core.output.effects.size();
-}
 
 void lease(CoreContext& core, ChannelState& channel, const ChannelKey& key, const Lease& command) {
     bool any = false;
@@ -44,7 +37,7 @@ void lease(CoreContext& core, ChannelState& channel, const ChannelKey& key, cons
     if (any) channel.last_ticket = core.commits.ticket();
     if (command.number == 0) return;
     const Confirm confirm{command.session, command.channel, false, command.number, command.number};
-    if (!any && !command.messages->empty()) return core.effects(key.lane).push_back(confirm);
+    if (!any) return core.effects(key.lane).push_back(confirm);
     core.commits.request();
     core.wait({core.commits.ticket(), key, Waiter::Leased{confirm}});
 }
@@ -67,7 +60,7 @@ void take_held(CoreContext& core, ChannelState& channel, Queue* queue, const Tak
 }
 
 std::uint64_t purge_prepared(CoreContext& core, Consumers& consumers, Queue& queue) {
-    if (!queue.entry.name.ends_with(kFifoSuffix)) return 0;
+    if (!queue.entry.rules().keeps_order) return 0;
     std::uint64_t count = 0;
     const ChannelState* informed = nullptr;
     for (Consumer& consumer : queue.leasing) {

@@ -10,9 +10,6 @@ namespace lvt::broker {
 
 class Consumers;
 
-/// Returns true for a channel of the SQS endpoint, which times its messages itself.
-bool times_its_own_messages(const CoreContext& core, const ChannelState& channel);
-
 void lease(CoreContext& core, ChannelState& channel, const ChannelKey& key, const Lease& command);
 /// Delivers leased messages to the SQS endpoint. `queue` is null if it is on another node. Requires
 /// that none of these messages is still being read from the store.

@@ -1,11 +1,8 @@
 #include "broker/core/delivery/queue_limits.h"
 
-#include "broker/core/api/link_queues.h"
-#include "broker/core/api/tables.h"
 #include "broker/core/delivery/attempts.h"
 #include "broker/core/delivery/deduplication.h"
 #include "broker/core/delivery/hidden_messages.h"
-#include "broker/core/delivery/resent_publishes.h"
 #include "broker/core/queue/key_table.h"
 #include "broker/core/topology/delay_placement.h"
 #include "broker/core/topology/queue_arguments.h"
@@ -104,17 +101,6 @@ bool keeps_too_many(const Queue& queue, bool is_for_get = false) {
             queue.pending_dead_letters->bytes() >= kWaitingBytesMax);
 }
 
-/// Up to version 0.5.0, a shovel stored an expiry in its queue that no user had asked for.
-bool keeps_shovel_backlog(const Queue& queue) {
-    constexpr std::int64_t kUnaskedExpiryMs = std::int64_t{7} * 24 * 3600 * 1000;
-    const QueueEntry& entry = queue.entry;
-    const auto expires = entry.arguments.find("x-expires");
-    return queue.order.ready() + queue.unacked > 0 && expires &&
-           expires->integer() == kUnaskedExpiryMs && !entry.policy.find("expires") &&
-           is_shovel_queue(entry.name, entry.arguments) &&
-           !has_purpose(entry.arguments, kShovelPurpose);
-}
-
 /// Returns the other queues that may get the message's dead letter.
 Route likely_targets(MessagePool& pool, const Queue& queue, const Message& message) {
     const QueueSettings& settings = queue.entry.settings;
@@ -197,21 +183,11 @@ bool QueueLimits::owes_dead_letters(const Queue& queue) const {
 }
 
 void QueueLimits::apply_settings(QueueEntry& entry, const QueueEntry* like) {
-    // A session's messages stay until its client acknowledges them, however often that reconnects.
-    const bool is_of_session = entry.name.starts_with(kSessionQueuePrefix);
-    const bool is_of_will = entry.name.starts_with(kWillQueuePrefix);
     const bool is_like = like && like->arguments == entry.arguments &&
                          like->policy == entry.policy && like->is_stream == entry.is_stream &&
-                         like->name.starts_with(kSessionQueuePrefix) == is_of_session &&
-                         like->name.starts_with(kWillQueuePrefix) == is_of_will;
+                         like->role == entry.role;
     entry.settings = is_like ? like->settings
                              : make_queue_settings(entry.arguments, entry.policy, entry.is_stream);
-    if (is_of_will) {
-        // No policy may shorten the delay of a will, or delete the will before that ends.
-        const QueueSettings own = make_queue_settings(entry.arguments, {}, entry.is_stream);
-        entry.settings.message_ttl_ms = own.message_ttl_ms;
-        entry.settings.expires_ms = own.expires_ms;
-    }
     entry.settings.retention_ms =
         entry.persistent ? retention_period_ms(
                                core_.topology.global_parameters(), entry.vhost->name(), entry.name)
@@ -220,9 +196,14 @@ void QueueLimits::apply_settings(QueueEntry& entry, const QueueEntry* like) {
     QueueSettings& settings = entry.settings;
     const Compatibility& compatibility = core_.options.compatibility;
     const bool is_quorum = settings.type == QueueType::quorum;
-    if (is_quorum && !is_of_session && !settings.delivery_limit && !settings.lifts_delivery_limit &&
+    if (is_quorum && !settings.delivery_limit && !settings.lifts_delivery_limit &&
         compatibility.default_delivery_limit >= 0)
         settings.delivery_limit = compatibility.default_delivery_limit;
+    if (!entry.rules().counts_failures) {
+        settings.delivery_limit.reset();
+        settings.delayed_retry = DelayedRetry::disabled;
+        settings.poison_returns_max = 0;
+    }
     settings.counts_attempts = is_quorum || settings.delivery_limit ||
                                settings.lifts_delivery_limit ||
                                settings.delayed_retry != DelayedRetry::disabled;
@@ -233,7 +214,7 @@ void QueueLimits::apply_settings(QueueEntry& entry, const QueueEntry* like) {
     if (!entry.here) return;
     Queue& queue = *entry.here;
     queue.leaves_head_on_disk = false;
-    if (is_table_name(entry.name) && !queue.stream) {
+    if (entry.rules().is_table) {
         if (!queue.table) queue.table = std::make_unique<KeyTable>(core_.key_bytes);
         queue.refuses_when_full = queue.needs_limit_checks = true;
         return core_.list_to_run(queue);
@@ -280,8 +261,7 @@ void QueueLimits::release_held(
 std::optional<Milliseconds> QueueLimits::ack_timeout(const Queue& queue) const {
     const std::uint64_t ms = queue.entry.settings.consumer_timeout_ms.value_or(
         static_cast<std::uint64_t>(core_.options.consumer_timeout.count()));
-    // MQTT has no channel to close, and its keep-alive detects a client that is stuck.
-    if (ms == 0 || is_subscriber_queue(queue.entry)) return std::nullopt;
+    if (ms == 0 || !queue.entry.rules().has_consumer_timeout) return std::nullopt;
     return Milliseconds(static_cast<std::int64_t>(ms));
 }
 
@@ -374,7 +354,7 @@ bool QueueLimits::has_room_for(const Queue& queue, const Message& message) const
     if (!over_length(queue, 1, message.body().size())) return true;
     if (queue.refuses_when_full && (awaits_held(queue) || is_own_delayed_message(queue, message)))
         return true;
-    return may_count_held(core_, queue) && is_subscriber_queue(queue.entry);
+    return may_count_held(core_, queue) && queue.entry.rules().takes_resent_publishes;
 }
 
 void QueueLimits::arm_ack_timeout(Queue& queue) {
@@ -423,8 +403,7 @@ std::vector<storage::QueueUid> QueueLimits::run_timers() {
             retry_soon(*queue);
         }
         const auto& expires = queue->entry.settings.expires_ms;
-        if (expires && (holds_leases(*queue) || keeps_shovel_backlog(*queue)))
-            queue->last_used = core_.elapsed();
+        if (expires && holds_leases(*queue)) queue->last_used = core_.elapsed();
         if (expires && queue->consumers.empty()) {
             const Milliseconds end = end_of_use(*queue, Milliseconds(*expires), core_.elapsed());
             const bool is_due = end <= core_.elapsed();

@@ -9,7 +9,7 @@ namespace lvt::broker {
 /// A redriven message can stay in its source. So a full queue rejects it, whatever its overflow is.
 /// The SQS endpoint also moves dead letters, which follow the overflow like any other.
 inline bool is_redriven(const SessionState& session, const Message& message) {
-    return message.provenance() == Provenance::moved && session.internal && !session.is_mover &&
+    return message.provenance() == Provenance::moved && session.traits.redrives_messages &&
            !last_death_queue(message);
 }
 

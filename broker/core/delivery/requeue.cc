@@ -3,7 +3,6 @@
 #include "broker/core/context/message_counts.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/delivery/deduplication.h"
-#include "broker/core/delivery/leases.h"
 #include "broker/core/queue/duplicate_filter.h"
 #include "protocol/base/log_text.h"
 
@@ -150,7 +149,7 @@ void Requeue::return_all(
     if (list.count() == 0) return;
     const DeliveryIndex end = list.end_of_first(most);
     const DeliveryIndex sent = std::min(encoded, end);
-    if (times_its_own_messages(core_, channel)) {
+    if (channel.session->traits.times_own_messages) {
         return_leased(list, sent);
     } else {
         if (!std::exchange(list.is_returning, true) && blames_oldest(channel, list)) {
@@ -237,10 +236,7 @@ std::optional<Milliseconds> Requeue::find_overdue(Queue& queue, Milliseconds tim
     std::optional<Milliseconds> next;
     for (Consumer* const consumer : queue.consumers.all()) {
         const Unacked* const oldest = consumer->unacked.oldest();
-        // The timeout finds workers that are stuck. The SQS endpoint and links wait on purpose.
-        if (!oldest || times_its_own_messages(core_, *consumer->channel) ||
-            consumer->channel->session->is_mover)
-            continue;
+        if (!oldest || consumer->channel->session->traits.has_no_consumer_timeout) continue;
         // A message has not begun while it waits behind others in its consumer's buffer.
         const Milliseconds since = core_.options.features.timeout_counts_from_delivery
                                        ? oldest->handed_out_at

@@ -52,7 +52,7 @@ void mark_publish(CoreContext& core, const Route& route, MessagePtr& message) {
 Acceptance PublishMark::acceptance(std::span<Queue* const> rejecting, std::size_t offered) const {
     if (!needs_one_taker) return rejecting.empty() ? Acceptance::taken : Acceptance::refused;
     const auto is_subscribers = [](const Queue* queue) {
-        return is_subscriber_queue(queue->entry);
+        return queue->entry.rules().takes_resent_publishes;
     };
     if (!std::ranges::all_of(rejecting, is_subscribers)) return Acceptance::refused;
     return rejecting.size() < offered ? Acceptance::taken : Acceptance::passed_over;
@@ -67,10 +67,6 @@ PublishMark mark_of(const Message& message) {
     if (const std::uint64_t id = repeatable_id(headers))
         out.identity = DeduplicationKey{id & DeduplicationId::kFirstWordMask, id};
     return out;
-}
-
-bool is_subscriber_queue(const QueueEntry& queue) {
-    return !queue.is_stream && queue.name.starts_with(kSessionQueuePrefix);
 }
 
 }  // namespace lvt::broker

@@ -44,6 +44,4 @@ inline bool needs_live_queue(const Message& message) {
            (message.hides_bcc() && mark_of(message).needs_one_taker);
 }
 
-bool is_subscriber_queue(const QueueEntry& queue);
-
 }  // namespace lvt::broker

@@ -74,13 +74,4 @@ amqp::AmqpResult<MessagePtr> build_checked(
     return message;
 }
 
-amqp::BasicReturn refused_publish(Bytes exchange, Bytes routing_key, amqp::AmqpError fault) {
-    amqp::BasicReturn out;
-    out.reply_code = static_cast<std::uint16_t>(fault.code);
-    out.reply_text = std::move(fault.text);
-    out.exchange = std::move(exchange);
-    out.routing_key = std::move(routing_key);
-    return out;
-}
-
 }  // namespace lvt::broker

@@ -75,8 +75,4 @@ amqp::AmqpResult<void> build_checked(
 amqp::AmqpResult<MessagePtr> build_checked(
     MessagePool& pool, const Sender& sender, const MessageHead& head, ByteView body);
 
-/// What a channel performs instead of a publish with this fault: the core answers with the fault, unless the user may not publish there or
-/// there is no such exchange.
-amqp::BasicReturn refused_publish(Bytes exchange, Bytes routing_key, amqp::AmqpError fault);
-
 }  // namespace lvt::broker

@@ -27,7 +27,6 @@
 #include "broker/core/remote/remote_queues.h"
 #include "broker/core/stream/streams.h"
 #include "broker/core/topology/argument_rules.h"
-#include "broker/core/topology/clean_group.h"
 #include "broker/core/topology/topology_errors.h"
 
 #include <fmt/format.h>
@@ -111,9 +110,10 @@ Done BasicMethods::consume(ChannelState& channel, Consume& command, const Stream
     const amqp::BasicConsume& method = *command.method;
     if (channel.remote) RemoteQueues::consumes_here(channel, command.slot);
     if (method.queue == kReplyTo) return replies_.consume(channel, command);
-    if (is_table_name(method.queue)) return consume_table(channel, command);
+    // A table may be read before its first write has created it.
+    if (rules_of(role_of(method.queue)).is_table) return consume_table(channel, command);
     LVT_TRY_ASSIGN(const auto found, queue_methods_.find_readable(channel, method.queue));
-    if (is_table_name(found->name)) return reserved_table(found->name);
+    if (found->rules().is_table) return reserved_table(found->name);
     if (!found->here) return remote_.consume(channel, *found, command);
     Queue& queue = *found->here;
     if (queue.entry.settings.type == QueueType::quorum && channel.credit.limit) {
@@ -149,8 +149,7 @@ Done BasicMethods::consume(ChannelState& channel, Consume& command, const Stream
 Done BasicMethods::consume_table(ChannelState& channel, Consume& command) {
     const amqp::BasicConsume& method = *command.method;
     SessionState& session = *channel.session;
-    if (!method.no_ack || !(session.traits.stores_state || sessions_.is_forwarded(session)))
-        return reserved_table(method.queue);
+    if (!method.no_ack || !session.traits.uses_tables) return reserved_table(method.queue);
     QueueEntry* const entry = session.vhost->find_queue(method.queue);
     if (entry && !entry->here) return remote_.consume(channel, *entry, command);
     if (!method.no_wait) sessions_.reply(channel, amqp::BasicConsumeOk{method.consumer_tag});
@@ -207,7 +206,7 @@ Consumer& BasicMethods::add_consumer(ChannelState& channel, Queue& queue, const 
     }
     channel.consumers[command.slot] = std::move(consumer);
     Consumer& added = *channel.consumers[command.slot];
-    if (times_its_own_messages(core_, channel)) queue.add_leasing(added);
+    if (channel.session->traits.times_own_messages) queue.add_leasing(added);
     queue.had_consumer = true;
     queue.awaits_auto_delete = false;
     queue.has_exclusive_consumer = method.exclusive;
@@ -269,7 +268,7 @@ bool BasicMethods::is_done_with(const Queue& queue) const {
     if (!queue.had_consumer || !queue.consumers.empty()) return false;
     // The consumers of a replicated queue continue at the next leader when this node stops.
     if (entry.replicated && core_.stopping) return false;
-    return entry.auto_delete || is_clean_group(entry.name, entry.arguments);
+    return entry.auto_delete || entry.rules().ends_with_last_consumer;
 }
 
 bool BasicMethods::queue_lost_consumer(Queue& queue, std::function<void()> judged) {
@@ -343,7 +342,7 @@ void BasicMethods::perform(ChannelState& channel, TakeHeld& command) {
 Done BasicMethods::run(ChannelState& channel, const amqp::BasicGet& method) {
     if (channel.session->leaving_since) return {};
     LVT_TRY_ASSIGN(const auto found, queue_methods_.find_readable(channel, method.queue));
-    if (is_table_name(found->name)) return reserved_table(found->name);
+    if (found->rules().is_table) return reserved_table(found->name);
     if (found->is_stream) return not_for_streams("basic.get", *found);
     if (!found->here) return remote_.get(channel, *found, method);
     Queue& queue = *found->here;
@@ -456,18 +455,17 @@ AmqpError wrong_mode(Bytes text) { return {ReplyCode::precondition_failed, std::
 }  // namespace
 
 Done BasicMethods::run(ChannelState& channel, const amqp::ChannelFlow& method) {
-    if (!method.active && sessions_.is_forwarded(*channel.session))
-        return stop_deliveries(channel), Done();
     if (!method.active) return AmqpError{ReplyCode::not_implemented, "active=false"};
-    // A client inside the process uses the reply to begin a job only when its attempt is stored.
-    if (core_.commits.durable(channel.attempt_ticket)) {
-        sessions_.reply(channel, amqp::ChannelFlowOk{true});
-        return {};
-    }
+    sessions_.reply(channel, amqp::ChannelFlowOk{true});
+    return {};
+}
+
+void BasicMethods::perform(ChannelState& channel, AwaitAttempt& /*command*/) {
+    if (core_.commits.durable(channel.attempt_ticket))
+        return sessions_.reply(channel, amqp::ChannelFlowOk{true});
     sessions_.pause(channel);
     auto reply = std::make_unique<amqp::Method>(amqp::ChannelFlowOk{true});
     core_.wait({channel.attempt_ticket, key_of(channel), Waiter::HeldReply{std::move(reply)}});
-    return {};
 }
 
 Done BasicMethods::run(ChannelState& channel, const amqp::AccessRequest&) {
@@ -510,6 +508,16 @@ Done BasicMethods::run(ChannelState& channel, const amqp::TxRollback&) {
     return {};
 }
 
+void BasicMethods::set_prefetch(ChannelState& channel, std::uint16_t count, bool is_global) {
+    if (is_global) {
+        channel.credit.limit = count;
+        consumers_.release(channel.credit, 0);
+    } else {
+        channel.prefetch = count;
+    }
+    if (channel.remote) remote_.qos(channel, amqp::BasicQos{0, count, is_global});
+}
+
 Done BasicMethods::run(ChannelState& channel, const amqp::BasicQos& method) {
     if (method.prefetch_size != 0) {
         return AmqpError{
@@ -521,20 +529,9 @@ Done BasicMethods::run(ChannelState& channel, const amqp::BasicQos& method) {
         (method.prefetch_count == 0 ||
          use_deprecated(core_, *channel.session, DeprecatedFeature::global_qos, {}));
     // As in RabbitMQ, the client's own count also ends the configured limit of the whole channel.
-    if (!is_global && channel.credit.limit != 0 &&
-        channel.credit.limit == core_.options.default_global_prefetch) {
-        channel.credit.limit = 0;
-        consumers_.release(channel.credit, 0);
-    }
-    if (is_global) {
-        channel.credit.limit = method.prefetch_count;
-        consumers_.release(channel.credit, 0);
-    } else {
-        channel.prefetch = method.prefetch_count;
-    }
-    amqp::BasicQos applied = method;
-    applied.global = is_global;
-    if (channel.remote) remote_.qos(channel, applied);
+    if (std::exchange(channel.has_default_limit, false) && !is_global)
+        set_prefetch(channel, 0, true);
+    set_prefetch(channel, method.prefetch_count, is_global);
     sessions_.reply(channel, amqp::BasicQosOk{});
     return {};
 }

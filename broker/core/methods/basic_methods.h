@@ -54,6 +54,8 @@ public:
     void perform(ChannelState& channel, Cancel& command);
     void perform(ChannelState& channel, Recover& command);
     void perform(ChannelState& channel, TakeHeld& command);
+    void perform(ChannelState& channel, AwaitAttempt& command);
+    void perform(ChannelState& channel, StopDeliveries& /*command*/) { stop_deliveries(channel); }
 
     // If one of these functions returns an error, the caller fails the channel.
     Done run(ChannelState& channel, const amqp::ChannelFlow& method);
@@ -87,6 +89,7 @@ private:
     Queue* cancel(ChannelState& channel, Consumer& consumer, const Cancel& command);
     /// Returns true if the queue is auto-delete and has lost its last consumer.
     bool is_done_with(const Queue& queue) const;
+    void set_prefetch(ChannelState& channel, std::uint16_t count, bool is_global);
     void deliver_to_get(ChannelState& channel, Queue& queue, bool no_ack);
 
     CoreContext& core_;

@@ -1,6 +1,5 @@
 #include "broker/core/methods/exchange_methods.h"
 
-#include "broker/core/api/tables.h"
 #include "broker/core/context/deprecation.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/matching/header_index.h"
@@ -177,8 +176,7 @@ amqp::AmqpResult<std::optional<MetadataCommand>> ExchangeMethods::plan(
         to_default ? ByteView("amq.default") : request.destination);
     if (write.has_error()) return write.error();
     if (to_default || request.source.empty()) return default_exchange_refused();
-    // An MQTT session must be able to end a subscription whose permission is withdrawn.
-    if (request.bind || !session.traits.stores_state) {
+    if (request.bind || !session.traits.subscribes_to_topics) {
         LVT_TRY(check_source_right(topology, session, request.source, request.routing_key));
     }
     const Exchange* const source = vhost.find_exchange(request.source);
@@ -255,40 +253,35 @@ Done ExchangeMethods::run(ChannelState& channel, const amqp::ExchangeUnbind& met
         method.no_wait);
 }
 
-Done ExchangeMethods::bind_all(
-    ChannelState& channel, const amqp::QueueBind& method, amqp::ArrayView keys) {
+Done ExchangeMethods::run(ChannelState& channel, const BindAll& command) {
+    const BindingKeys& wanted = *command.bindings;
     const amqp::Table no_arguments;
     ChangeDefinitions request;
     std::uint64_t bytes = 0;
-    Done done;
-    keys.for_each([&](const amqp::FieldValue& key) {
-        if (done.has_error()) return;
+    for (const Bytes& key : wanted.keys) {
         core_.client_work.add_method();
-        auto command = plan(
-            channel, {true, true, method.exchange, method.queue, Bytes(key.raw), no_arguments});
-        if (command.has_error()) done = command.error();
-        if (command.has_error() || !*command) return;
-        bytes += added_size(core_.topology, **command);
-        request.commands.push_back(std::move(**command));
-    });
-    if (done.has_value()) done = core_.pinned.check_definitions(bytes);
-    if (done.has_error()) return done;
+        LVT_TRY_ASSIGN(
+            auto change,
+            plan(channel, {true, true, wanted.exchange, wanted.queue, key, no_arguments}));
+        if (!change) continue;
+        bytes += added_size(core_.topology, *change);
+        request.commands.push_back(std::move(*change));
+    }
+    LVT_TRY(core_.pinned.check_definitions(bytes));
     return changes_.make_all<amqp::QueueBind>(channel, request, [this](ChannelState& c) -> Done {
         sessions_.reply_unchanged(c, true, false, amqp::QueueBindOk{});
         return {};
     });
 }
 
+Done ExchangeMethods::run(ChannelState& channel, const CheckRead& command) {
+    const auto& [exchange, key] = *command.target;
+    LVT_TRY(check_source_right(core_.topology, *channel.session, exchange, key));
+    sessions_.reply(channel, amqp::AccessRequestOk{});
+    return {};
+}
+
 Done ExchangeMethods::run(ChannelState& channel, const amqp::QueueBind& method) {
-    if (const SessionState& session = *channel.session;
-        method.reserved_1 == kOnlyReadCheck && session.traits.stores_state) {
-        LVT_TRY(check_source_right(core_.topology, session, method.exchange, method.routing_key));
-        sessions_.reply(channel, amqp::QueueBindOk{});
-        return {};
-    }
-    if (const auto keys = method.arguments.find(kBindingKeysArgument);
-        keys && channel.session->traits.stores_state)
-        return bind_all(channel, method, amqp::ArrayView(keys->array().value_or("")));
     LVT_TRY_ASSIGN(const auto name, resolve_queue_name(channel, method.queue));
     // If the method names neither a queue nor a key, the queue's name is the key.
     const bool by_name = method.queue.empty() && method.routing_key.empty();

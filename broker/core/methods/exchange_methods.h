@@ -19,6 +19,8 @@ public:
     Done run(ChannelState& channel, const amqp::ExchangeUnbind& method);
     Done run(ChannelState& channel, const amqp::QueueBind& method);
     Done run(ChannelState& channel, const amqp::QueueUnbind& method);
+    Done run(ChannelState& channel, const BindAll& command);
+    Done run(ChannelState& channel, const CheckRead& command);
 
 private:
     struct BindingRequest {
@@ -41,8 +43,6 @@ private:
         const ChannelState& channel, const BindingRequest& request) const;
     template <class M, class Ok>
     Done bind(ChannelState& channel, const BindingRequest& request, bool no_wait);
-    /// See kBindingKeysArgument.
-    Done bind_all(ChannelState& channel, const amqp::QueueBind& method, amqp::ArrayView keys);
 
     CoreContext& core_;
     ClusterChanges& changes_;

@@ -87,6 +87,7 @@ void Logins::decide(LaneIndex lane, SessionId id, LoginRequest& request, LoginRe
         if (session.decider) session.access = std::make_shared<AccessWaits>();
         session.protocol = request.protocol;
         session.traits = request.traits;
+        session.origin_node = std::move(request.origin_node);
         session.mechanism = request.mechanism;
         session.peer = request.peer;
         session.local = request.local;

@@ -11,7 +11,7 @@
 namespace lvt::broker {
 
 void Moves::perform(ChannelState& channel, Publish& command) {
-    if (channel.session->moves_in()) return import_message(channel, command);
+    if (channel.session->traits.imports_messages) return import_message(channel, command);
     command.message.mutable_get()->set_provenance(Provenance::moved);
     publishing_.publish(channel, command);
 }

@@ -1,5 +1,5 @@
 // Moves: runs the publishes of links and drains, which delete the original of each message when its
-// copy is confirmed. Both speak AMQP, so a move arrives as a Publish of a session with `is_mover`.
+// copy is confirmed. Both speak AMQP, so a move arrives as a Publish of a session that `moves_messages`.
 // A link's message is routed as usual. A drain imports its messages into a queue of its choice.
 #pragma once
 

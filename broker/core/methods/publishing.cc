@@ -96,7 +96,7 @@ bool Publishing::enqueue(const Route& route, ChannelState& channel, Publish& com
         transaction_buffer_.add(channel, command, route);
         return true;
     }
-    if (channel.session->traits.stores_state && command.publish_seqno) [[unlikely]]
+    if (channel.session->traits.resends_publishes && command.publish_seqno) [[unlikely]]
         mark_publish(core_, route, command.message);
     if (dispatcher_.behind() > 0) [[unlikely]]
         flow_control_.hold_back_if_behind(*channel.session, route);

@@ -1,16 +1,13 @@
 #include "broker/core/methods/queue_methods.h"
 
-#include "broker/core/api/link_queues.h"
 #include "broker/core/api/tables.h"
 #include "broker/core/context/access_waits.h"
 #include "broker/core/context/deprecation.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/definitions/default_queue_type.h"
-#include "broker/core/definitions/definitions.h"
 #include "broker/core/definitions/session_expiry.h"
 #include "broker/core/delivery/dispatcher.h"
 #include "broker/core/delivery/queue_limits.h"
-#include "broker/core/delivery/resent_publishes.h"
 #include "broker/core/message/reply_to.h"
 #include "broker/core/methods/event_access.h"
 #include "broker/core/remote/remote_queues.h"
@@ -28,11 +25,6 @@ using amqp::AmqpError;
 using amqp::ReplyCode;
 
 namespace {
-
-/// A turn removes this many bindings of one queue.
-constexpr std::size_t kUnboundAtOnce = 1'000;
-/// Removing a binding costs as much as settling this many messages.
-constexpr std::size_t kUnbindCost = 30;
 
 /// Records the deprecated features that a declaration uses. A denied feature fails it, unless the
 /// queue exists already.
@@ -57,17 +49,6 @@ amqp::QueueDeclareOk declare_ok(const Queue& queue) {
         queue.entry.name,
         static_cast<std::uint32_t>(listed_ready(queue)),
         static_cast<std::uint32_t>(queue.consumers.size())};
-}
-
-/// Returns true, and parks `method`, while a new leader waits for the consumers of other nodes.
-/// Until then it has too few consumers, and counts the messages that they hold as ready.
-template <class M>
-bool wait_for_consumers(
-    Sessions& sessions, ChannelState& channel, const QueueEntry& entry, const M& method,
-    Milliseconds now) {
-    if (!entry.here || !awaits_claims(*entry.here, now)) return false;
-    sessions.wait_for_queue(channel, *entry.here, perform_again(channel, method));
-    return true;
 }
 
 /// Returns precondition_failed if the virtual host has reached its limit of queues.
@@ -97,7 +78,8 @@ Bytes generate_queue_name(CoreContext& core, const SessionState& session) {
 /// A client could otherwise escape an operator policy by declaring a parking queue.
 Done check_purpose(
     const Topology& topology, const SessionState& session, const amqp::QueueDeclare& declare) {
-    if (session.owner || !has_purpose(declare.arguments, kParkingPurpose)) return {};
+    const RoleRules& rules = rules_of(role_of(declare.queue, declare.arguments));
+    if (session.owner || !rules.needs_administrator) return {};
     if (topology.rights_of(session).has_tag("administrator")) return {};
     return AmqpError{
         ReplyCode::access_refused,
@@ -106,11 +88,8 @@ Done check_purpose(
             declare.queue)};
 }
 
-void note_joining(
-    Sessions& sessions, Queue& queue, const ChannelState& channel,
-    const amqp::QueueDeclare& method) {
-    if (!channel.session->traits.stores_state && method.reserved_1 != kByGroupMember) return;
-    if (!ByteView(method.queue).ends_with(kSharedQueueSuffix)) return;
+void note_joining(Sessions& sessions, Queue& queue, const ChannelState& channel) {
+    if (channel.joined_group != queue.entry.name) return;
     std::vector<ChannelKey>& keys = queue.joining;
     // Only a full list is searched, so that a wave of members does not take quadratic time.
     if (keys.size() == keys.capacity()) {
@@ -120,48 +99,6 @@ void note_joining(
         keys.reserve(2 * keys.size());
     }
     keys.push_back(key_of(channel));
-}
-
-/// Returns true if another member of a shared subscription may rely on its queue.
-bool has_other_member(Sessions& sessions, std::uint64_t session, const Queue& queue) {
-    return queue.last_left_by != session ||
-           std::ranges::any_of(queue.joining, [&](const ChannelKey& key) {
-               const ChannelState* const channel = sessions.find_channel(key);
-               return channel && channel->session->number != session;
-           });
-}
-
-AmqpError deletion_refused(const VirtualHost& vhost, const AdminReply& verdict) {
-    if (verdict.outcome == AdminOutcome::unavailable) return no_verdict_error();
-    const char* const why = verdict.outcome == AdminOutcome::in_use ? "in use" : "not empty";
-    return {
-        ReplyCode::precondition_failed,
-        fmt::format("queue '{}' in vhost '{}' {}", verdict.text, vhost.name(), why)};
-}
-
-/// An MQTT client takes its ID over from a node that has not answered the claim.
-Done delete_overtaken(
-    ClusterChanges& changes, Sessions& sessions, ChannelState& channel, const QueueEntry& queue) {
-    const auto reply = [&sessions](ChannelState& waiting) -> Done {
-        sessions.reply(waiting, amqp::QueueDeleteOk{0});
-        return {};
-    };
-    return changes.make<amqp::QueueDelete>(
-        channel, DeleteQueue{queue.vhost->name(), queue.name, queue.uid}, reply);
-}
-
-Done check_conditions_supported(const QueueEntry& queue, const amqp::QueueDelete& method) {
-    // MQTT deletes the queue of a shared subscription with if-unused, whatever its type is.
-    const bool has_condition = method.if_empty || (method.if_unused && !is_subscriber_queue(queue));
-    if (queue.settings.type != QueueType::quorum || !has_condition) return {};
-    return AmqpError{
-        ReplyCode::not_implemented,
-        fmt::format(
-            "cannot delete queue '{}' in vhost '{}'. queue.delete operations with {} flag set are "
-            "not supported by quorum queues",
-            queue.name,
-            queue.vhost->name(),
-            method.if_unused ? "if-unused" : "if-empty")};
 }
 
 /// Returns an error if the queue exists, and does not match the declaration.
@@ -206,7 +143,7 @@ amqp::AmqpResult<QueueEntry*> QueueMethods::find_readable(ChannelState& channel,
     LVT_TRY_ASSIGN(const auto resolved, resolve_queue_name(channel, name));
     LVT_TRY(check_right(core_.topology, *channel.session, Right::read, "queue", resolved));
     auto found = find_accessible(channel, resolved);
-    if (found.has_error() || !has_purpose((*found)->arguments, kEventsPurpose)) return found;
+    if (found.has_error() || !(*found)->rules().has_events) return found;
     LVT_TRY(check_event_reader(
         core_, *channel.session, fmt::format("access to the events in queue '{}'", resolved)));
     return found;
@@ -224,8 +161,9 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) 
     if (known && !known->here && remote_.wait_for_deletion(channel, *known, method)) return {};
     // The client's node has yet to learn that the queue is deleted.
     if (!known && remote_.return_to_origin(channel)) return {};
-    if (known && wait_for_consumers(sessions_, channel, *known, method, core_.now.monotonic))
-        return {};
+    if (known && known->here && awaits_claims(*known->here, core_.now.monotonic))
+        return sessions_.wait_for_queue(channel, *known->here, perform_again(channel, method)),
+               Done();
     if (method.passive) return declare_passive(channel, declare);
     if (declare.queue.starts_with("amq.")) return reserved_name("queue", declare.queue);
     complete_queue_type(declare, vhost, core_.topology, core_.options.features);
@@ -242,9 +180,9 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) 
     LVT_TRY(check_deprecated(core_, session, declare));
     const QueueEntry* const queue = vhost.find_queue(declare.queue);
     if (!queue) return make(channel, declare);
-    if (session.traits.stores_state && queue->persistent && !declare.auto_delete &&
-        !declare.exclusive && !is_clean_group(queue->name, declare.arguments) &&
-        queue->name.starts_with(kSessionQueuePrefix) &&
+    if (session.traits.changes_expiry && queue->persistent && !declare.auto_delete &&
+        !declare.exclusive &&
+        rules_of(role_of(queue->name, declare.arguments, queue->is_stream)).changes_expiry &&
         changes_only_expiry(with_expiry_of(declare.arguments, *queue), queue->arguments))
         return change_expiry(channel, *queue, declare);
     return answer(channel, declare);
@@ -266,7 +204,7 @@ Done QueueMethods::declare_passive(ChannelState& channel, const amqp::QueueDecla
     Queue* const queue = found->here.get();
     if (!queue) return remote_.declare(channel, *found, method.no_wait);
     queue_limits_.touch(*queue);
-    note_joining(sessions_, *queue, channel, method);
+    note_joining(sessions_, *queue, channel);
     channel.last_queue = method.queue;
     sessions_.reply_unchanged(channel, queue->persistent, method.no_wait, declare_ok(*queue));
     return {};
@@ -326,7 +264,7 @@ Done QueueMethods::answer(ChannelState& channel, const amqp::QueueDeclare& metho
     // The client takes it for a new queue, which waits for its first consumer.
     if (std::exchange(queue->here->awaits_auto_delete, false)) queue->here->had_consumer = false;
     queue_limits_.touch(*queue->here);
-    note_joining(sessions_, *queue->here, channel, method);
+    note_joining(sessions_, *queue->here, channel);
     channel.last_queue = method.queue;
     sessions_.reply_unchanged(channel, queue->persistent, method.no_wait, declare_ok(*queue->here));
     return {};
@@ -335,7 +273,7 @@ Done QueueMethods::answer(ChannelState& channel, const amqp::QueueDeclare& metho
 Done QueueMethods::run(ChannelState& channel, const amqp::QueuePurge& method) {
     LVT_TRY_ASSIGN(const auto found, find_readable(channel, method.queue));
     // A table holds the state of other clients, such as their sessions.
-    if (const Bytes& name = found->name; is_table_name(name))
+    if (const Bytes& name = found->name; found->rules().is_table)
         LVT_TRY(check_right(core_.topology, *channel.session, Right::configure, "queue", name));
     if (found->is_stream) return not_for_streams("queue.purge", *found);
     if (!found->here) return remote_.purge(channel, *found, method.no_wait);
@@ -351,86 +289,6 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueuePurge& method) {
     else
         sessions_.reply(channel, amqp::QueuePurgeOk{count});
     return {};
-}
-
-Done QueueMethods::run(ChannelState& channel, const amqp::QueueDelete& method) {
-    LVT_TRY_ASSIGN(const auto name, resolve_queue_name(channel, method.queue));
-    SessionState& session = *channel.session;
-    const Bytes stripped = without_line_ends(name);
-    QueueEntry* const entry = session.vhost->find_queue(stripped);
-    const bool ends_group = method.reserved_1 == kByGroupMember;
-    // A session that stores state deletes its leftovers at each start. There are seldom any, and
-    // each check may cost a request to a login backend.
-    if (!session.traits.stores_state || (!ends_group && entry))
-        LVT_TRY(check_right(core_.topology, session, Right::configure, "queue", stripped));
-    if (!entry) {
-        sessions_.reply_unchanged(channel, true, method.no_wait, amqp::QueueDeleteOk{0});
-        return {};
-    }
-    if (!entry->here && entry->exclusive && session.traits.stores_state &&
-        is_subscriber_queue(*entry))
-        return delete_overtaken(changes_, sessions_, channel, *entry);
-    if (!entry->here && remote_.wait_for_deletion(channel, *entry, method)) return {};
-    if (is_locked(*entry, session)) return locked(*entry);
-    if (!entry->here) return remote_.remove(channel, *entry, method);
-    if (wait_for_consumers(sessions_, channel, *entry, method, core_.now.monotonic)) return {};
-    Queue& queue = *entry->here;
-    LVT_TRY(check_conditions_supported(*entry, method));
-    // As in RabbitMQ, a stream ignores both conditions and reports no messages. It is the
-    // operator's, so no group ends it.
-    DeletionConditions conditions{method.if_empty && !queue.stream, {}};
-    if (method.if_unused && (!queue.stream || ends_group)) {
-        conditions.is_used = [this, ends_group, number = session.number](const Queue& one) {
-            return one.stream || !one.consumers.empty() ||
-                   (ends_group && has_other_member(sessions_, number, one));
-        };
-    }
-    const AdminReply verdict = check_conditions(core_, queue, conditions);
-    if (verdict.outcome != AdminOutcome::done) return deletion_refused(*session.vhost, verdict);
-    if (core_.clustered())
-        return delete_in_cluster(channel, queue, method, std::move(conditions)), Done();
-    // A large number of bindings is removed over several turns first, so that no client sees a
-    // half-deleted queue. A condition could fail in a later turn, when they are gone.
-    if (!method.if_empty && !method.if_unused &&
-        core_.topology.unbind_most(*entry, kUnboundAtOnce)) {
-        core_.client_work.add_settles(kUnboundAtOnce * kUnbindCost);
-        sessions_.park(channel, perform_again(channel, method), ParkReason::turn);
-        return {};
-    }
-    const amqp::QueueDeleteOk ok{static_cast<std::uint32_t>(queue.stream ? 0 : verdict.count)};
-    if (entry->persistent) channel.last_ticket = core_.commits.ticket();
-    if (!method.no_wait && entry->persistent)
-        sessions_.reply_when_durable(channel, ok);
-    else if (!method.no_wait)
-        sessions_.reply(channel, ok);
-    definitions_.drop_queue(*entry);
-    return {};
-}
-
-void QueueMethods::delete_in_cluster(
-    ChannelState& channel, Queue& queue, const amqp::QueueDelete& method,
-    DeletionConditions conditions) {
-    const bool is_plain = !conditions.if_empty && !conditions.is_used;
-    const std::uint64_t ready = is_plain && !queue.stream ? listed_ready(queue) : 0;
-    Proposal::Client client{key_of(channel), {}};
-    client.after = [this, method, ready, uid = queue.uid](
-                       ChannelState& waiting, const AdminReply& reply) {
-        if (reply.outcome == AdminOutcome::done) {
-            const amqp::QueueDeleteOk ok{static_cast<std::uint32_t>(ready + reply.count)};
-            if (!method.no_wait) sessions_.reply(waiting, ok);
-        } else if (!core_.topology.find_queue(uid)) {
-            waiting.deferred.push_front(perform_again(waiting, method));
-        } else {
-            sessions_.fail(
-                waiting,
-                caused_by<amqp::QueueDelete>(deletion_refused(*waiting.session->vhost, reply)));
-        }
-    };
-    changes_.pause_client(channel);
-    if (is_plain) return (void)changes_.propose_deletion(queue.entry, std::move(client));
-    closing_.judge(queue, std::move(conditions), [this, client](const AdminReply& reply) mutable {
-        changes_.resume_client(client, reply);
-    });
 }
 
 }  // namespace lvt::broker

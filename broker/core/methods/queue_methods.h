@@ -1,13 +1,11 @@
-// QueueMethods: queue.declare, delete and purge, with RabbitMQ's order of checks and error texts.
+// QueueMethods: queue.declare and queue.purge, with RabbitMQ's order of checks and error texts.
 #pragma once
 
 #include "broker/core/definitions/cluster_changes.h"
-#include "broker/core/definitions/queue_closing.h"
 #include "broker/core/delivery/direct_replies.h"
 
 namespace lvt::broker {
 
-class Definitions;
 class Dispatcher;
 class QueueLimits;
 class RemoteQueues;
@@ -20,20 +18,16 @@ class QueueMethods {
 public:
     QueueMethods(
         CoreContext& core, Sessions& sessions, QueueLimits& queue_limits, Dispatcher& dispatcher,
-        DirectReplies& replies, RemoteQueues& remote, Definitions& definitions,
-        ClusterChanges& changes, QueueClosing& closing)
+        DirectReplies& replies, RemoteQueues& remote, ClusterChanges& changes)
         : core_(core),
           sessions_(sessions),
           queue_limits_(queue_limits),
           dispatcher_(dispatcher),
           replies_(replies),
           remote_(remote),
-          definitions_(definitions),
-          changes_(changes),
-          closing_(closing) {}
+          changes_(changes) {}
 
     Done run(ChannelState& channel, const amqp::QueueDeclare& method);
-    Done run(ChannelState& channel, const amqp::QueueDelete& method);
     Done run(ChannelState& channel, const amqp::QueuePurge& method);
 
     /// Finds the named or last declared queue for consume, get and purge. Fails if it is exclusive
@@ -41,10 +35,6 @@ public:
     amqp::AmqpResult<QueueEntry*> find_readable(ChannelState& channel, ByteView name);
 
 private:
-    /// If another node leads the queue before a conditional deletion applies, that node decides again.
-    void delete_in_cluster(
-        ChannelState& channel, Queue& queue, const amqp::QueueDelete& method,
-        DeletionConditions conditions);
     Done declare_passive(ChannelState& channel, const amqp::QueueDeclare& method);
     /// Gives the queue of an MQTT session the x-expires of the declaration.
     Done change_expiry(
@@ -60,9 +50,7 @@ private:
     Dispatcher& dispatcher_;
     DirectReplies& replies_;
     RemoteQueues& remote_;
-    Definitions& definitions_;
     ClusterChanges& changes_;
-    QueueClosing& closing_;
 };
 
 /// Checks the permissions for a dead-letter or alternate exchange: the user must be able to read

@@ -1,8 +1,6 @@
 #include "broker/core/methods/revocations.h"
 
 #include "broker/auth/backend_outage.h"
-#include "broker/core/api/link_queues.h"
-#include "broker/core/api/tables.h"
 #include "broker/core/context/permission_check.h"
 #include "broker/core/methods/event_access.h"
 
@@ -24,7 +22,7 @@ constexpr Milliseconds kConsumerCheckPause{100};
 std::vector<const QueueEntry*> consumed_queues(Topology& topology, const ChannelState& channel) {
     std::vector<const QueueEntry*> queues;
     const auto add = [&queues](const QueueEntry* queue) {
-        if (queue && !is_table_name(queue->name)) queues.push_back(queue);
+        if (queue && !queue->rules().is_table) queues.push_back(queue);
     };
     for (const auto& consumer : channel.consumers)
         if (consumer && consumer->queue) add(&consumer->queue->entry);
@@ -37,7 +35,7 @@ std::vector<const QueueEntry*> consumed_queues(Topology& topology, const Channel
 Done check_queue_reader(
     const CoreContext& core, const SessionState& session, const QueueEntry& queue) {
     Done allowed = check_right(core.topology, session, Right::read, "queue", queue.name);
-    if (allowed.has_error() || !has_purpose(queue.arguments, kEventsPurpose)) return allowed;
+    if (allowed.has_error() || !queue.rules().has_events) return allowed;
     return check_event_reader(
         core, session, fmt::format("access to the events in queue '{}'", queue.name));
 }
@@ -46,7 +44,7 @@ Done check_queue_reader(
 /// have been bound by a user with more rights.
 bool is_subscription(const SessionState& session, const QueueEntry& queue) {
     const ByteView prefix = session.traits.subscription_prefix;
-    return queue.exclusive || session.traits.stores_state ||
+    return queue.exclusive || session.traits.subscribes_to_topics ||
            (!prefix.empty() && queue.name.starts_with(prefix));
 }
 
@@ -56,7 +54,7 @@ Done check_subscriber(
     std::set<const Exchange*> checked;
     for (const Exchange* const source : queue.bound_from) {
         // A stored session subscribes only to topics. Its other bindings are an operator's.
-        if (session.traits.stores_state && source->type() != ExchangeType::topic) continue;
+        if (session.traits.subscribes_to_topics && source->type() != ExchangeType::topic) continue;
         if (!checked.insert(source).second) continue;
         Done allowed = check_right(topology, session, Right::read, "exchange", source->name());
         const auto& bindings = source->bindings();

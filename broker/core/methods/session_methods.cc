@@ -1,6 +1,5 @@
 #include "broker/core/methods/session_methods.h"
 
-#include "broker/core/api/link_queues.h"
 #include "broker/core/context/access_waits.h"
 #include "broker/core/context/client_limits.h"
 #include "broker/core/context/session_events.h"
@@ -20,22 +19,6 @@ namespace lvt::broker {
 
 using amqp::AmqpError;
 using amqp::ReplyCode;
-
-namespace {
-
-/// A shovel at another broker is known by the name of its connection, which RabbitMQ and all
-/// versions of this broker choose alike. Federation publishes only to its own broker.
-bool is_link(const SessionState& session) {
-    const auto property = [&](ByteView name) {
-        const auto value = session.client_properties.find(name);
-        return value ? value->string().value_or("") : ByteView();
-    };
-    return session.mechanism == kDirectMechanism ||
-           (property("connection_name").starts_with("Shovel ") &&
-            (property("product") == "leveret" || property("platform") == "Erlang"));
-}
-
-}  // namespace
 
 void SessionMethods::perform(LaneIndex lane, OpenVhost& command) {
     VhostRequest& request = *command.request;
@@ -82,7 +65,7 @@ void SessionMethods::perform(LaneIndex lane, OpenVhost& command) {
     core_.pinned.charge_client(session->memory, size);
     sessions_.join(*session, *vhost);
     session->client_properties = std::move(request.client_properties);
-    session->is_mover = session->moves_in() || is_link(*session);
+    session->client_id = std::move(request.client_id);
     session->tls = std::move(request.tls);
     session->channel_max = request.channel_max;
     session->frame_max = request.frame_max;
@@ -106,10 +89,12 @@ void SessionMethods::perform(LaneIndex lane, OpenChannel& command) {
     sessions_.order().end_loss(sender_of(*session, command.channel));
     ChannelState& opened = sessions_.add_channel(*session, command.channel);
     opened.is_exempt = command.is_exempt;
-    // The broker's own clients and MQTT's sessions choose their limits themselves.
-    if (!session->internal && !session->owner && !session->traits.stores_state) {
+    opened.renews_queue = command.renews_queue;
+    session->has_exempt_channels |= command.is_exempt;
+    if (!session->traits.chooses_prefetch) {
         opened.prefetch = core_.options.default_prefetch;
         opened.credit.limit = core_.options.default_global_prefetch;
+        opened.has_default_limit = opened.credit.limit != 0;
     }
     if (command.answer) sessions_.reply(opened, amqp::ChannelOpenOk{});
     opened.deferred = std::move(later);
@@ -129,9 +114,6 @@ void SessionMethods::perform(LaneIndex lane, CloseChannel& command) {
         sessions_.park(*channel, std::move(command), ParkReason::acks);
         return basic_.stop_deliveries(*channel);
     }
-    // A link that closes this channel gives its messages back, and they count as never delivered.
-    if (channel->session->mechanism == kDirectMechanism && channel->id.value() == kLinkChannel)
-        for (SlotProgress& slot : command.progress) slot.encoded = 0;
     if (!requeue_.return_most(*channel, command.progress))
         return sessions_.yield(*channel, std::move(command));
     tear_down(*channel, command.progress);

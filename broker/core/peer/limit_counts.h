@@ -1,20 +1,11 @@
 // LimitCounts: the numbers of connections and channels on one node, for the users and virtual hosts
 // that have limits. Nodes exchange them, because limits apply to the whole cluster.
-//
-// The counts travel in the item type of direct replies (peer_item.h). Earlier versions drop a reply
-// without a consumer, but would end the stream on an unknown type. The format is frozen:
-//
-//   vhost:    u32 count, each (u32 size, virtual host, u64 connections) |
-//             u32 count, each (u32 size, user, u64 connections, u64 channels)
-//   name:     "limits"
-//   message:  empty
 #pragma once
 
 #include "protocol/base/bytes.h"
 
 #include <cstdint>
 #include <map>
-#include <optional>
 
 namespace lvt::broker {
 
@@ -32,15 +23,14 @@ struct LimitCounts {
     bool operator==(const LimitCounts&) const = default;
 
     /// Returns the number of connections to a virtual host.
-    std::uint64_t of_vhost(ByteView name) const;
-    OfUser of_user(ByteView name) const;
-
-    Bytes encode() const;
-    /// Returns nothing if the bytes are malformed.
-    static std::optional<LimitCounts> decode(ByteView bytes);
+    std::uint64_t of_vhost(ByteView name) const {
+        const auto found = vhosts.find(name);
+        return found == vhosts.end() ? 0 : found->second;
+    }
+    OfUser of_user(ByteView name) const {
+        const auto found = users.find(name);
+        return found == users.end() ? OfUser{} : found->second;
+    }
 };
-
-/// This name takes the place of the consumer's name in the direct reply.
-inline constexpr ByteView kLimitCounts = "limits";
 
 }  // namespace lvt::broker

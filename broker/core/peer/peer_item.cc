@@ -44,6 +44,14 @@ public:
         (*this)(value.code), (*this)(value.text), (*this)(value.class_id), (*this)(value.method_id);
         (*this)(value.hard);
     }
+    void operator()(const LimitCounts::OfUser& value) {
+        (*this)(value.connections), (*this)(value.channels);
+    }
+    template <class Value>
+    void operator()(const std::map<Bytes, Value, std::less<>>& values) {
+        (*this)(static_cast<std::uint32_t>(values.size()));
+        for (const auto& [name, value] : values) (*this)(name), (*this)(value);
+    }
     template <class M>
     void operator()(const std::unique_ptr<M>& method) {
         ByteWriter out(flush());
@@ -90,6 +98,14 @@ public:
         (*this)(value.code), (*this)(value.text), (*this)(value.class_id), (*this)(value.method_id);
         (*this)(value.hard);
     }
+    void operator()(LimitCounts::OfUser& value) {
+        (*this)(value.connections), (*this)(value.channels);
+    }
+    template <class Value>
+    void operator()(std::map<Bytes, Value, std::less<>>& values) {
+        std::uint32_t left = 0;
+        for ((*this)(left); left > 0 && ok(); --left) (*this)(values[Bytes(string())]);
+    }
     void operator()(std::unique_ptr<amqp::Method>& method) {
         auto decoded = amqp::decode_method(string());
         require(decoded.has_value());
@@ -119,9 +135,9 @@ private:
 template <class Item, class Archive>
 void item_fields(Item& item, Archive& archive);
 
-/// Those about shards.
+/// Continues item_fields().
 template <class Item, class Archive>
-void shard_item_fields(Item& item, Archive& archive) {
+void further_item_fields(Item& item, Archive& archive) {
     using T = std::remove_const_t<Item>;
     const auto all = [&](auto&... field) { (archive(field), ...); };
     if constexpr (std::is_same_v<T, PeerLeads>)
@@ -146,7 +162,7 @@ void shard_item_fields(Item& item, Archive& archive) {
         all(item.shard, item.term);
     else if constexpr (std::is_same_v<T, PeerFollows>)
         all(item.shard);
-    else if constexpr (std::is_same_v<T, NotLeader>)
+    else if constexpr (std::is_same_v<T, NotLeader> || std::is_same_v<T, StopDeliveries>)
         all(item.session, item.channel);
     else if constexpr (std::is_same_v<T, PeerAckBarrier>)
         all(item.shard, item.number, item.acked);
@@ -156,8 +172,10 @@ void shard_item_fields(Item& item, Archive& archive) {
         all(item.shard, item.action, item.messages);
     else if constexpr (std::is_same_v<T, PeerRelay>)
         all(item.bytes);
-    else if constexpr (std::is_same_v<T, PeerClientName>)
-        all(item.session, item.name);
+    else if constexpr (std::is_same_v<T, LimitCounts>)
+        all(item.vhosts, item.users);
+    else if constexpr (std::is_same_v<T, JoinGroup> || std::is_same_v<T, LeaveGroup>)
+        all(item.session, item.channel, item.queue);
     else if constexpr (std::is_same_v<T, StreamStart>)
         all(item.session, item.channel, item.slot, item.place);
     else if constexpr (std::is_same_v<T, StreamAttach>) {
@@ -183,7 +201,8 @@ void item_fields(Item& item, Archive& archive) {
     if constexpr (std::is_same_v<T, PeerHello>)
         all(item.node, item.starts);
     else if constexpr (std::is_same_v<T, OpenShadow>)
-        all(item.session, item.user, item.peer, item.local, item.vhost);
+        all(item.session, item.user, item.peer, item.local, item.vhost, item.connection_name,
+            item.has_no_consumer_timeout);
     else if constexpr (std::is_same_v<T, OpenChannel> || std::is_same_v<T, ChannelClosed>)
         all(item.session, item.channel);
     else if constexpr (std::is_same_v<T, CloseChannel>)
@@ -234,7 +253,7 @@ void item_fields(Item& item, Archive& archive) {
     else if constexpr (std::is_same_v<T, PeerDirectReply>)
         all(item.vhost, item.name, item.message);
     else
-        shard_item_fields(item, archive);
+        further_item_fields(item, archive);
 }
 
 template <class Item>
@@ -337,9 +356,12 @@ template void append_peer_item(Bytes&, const PeerRelay&);
 template void append_peer_item(Bytes&, const StreamStart&);
 template void append_peer_item(Bytes&, const StreamAttach&);
 template void append_peer_item(Bytes&, const PeerImport&);
-template void append_peer_item(Bytes&, const PeerClientName&);
+template void append_peer_item(Bytes&, const LimitCounts&);
 template void append_peer_item(Bytes&, const PeerPassedOver&);
 template void append_peer_item(Bytes&, const PeerAsksMarker&);
 template void append_peer_item(Bytes&, const PeerMarker&);
+template void append_peer_item(Bytes&, const JoinGroup&);
+template void append_peer_item(Bytes&, const LeaveGroup&);
+template void append_peer_item(Bytes&, const StopDeliveries&);
 
 }  // namespace lvt::broker

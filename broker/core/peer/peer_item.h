@@ -1,13 +1,14 @@
 // What two nodes tell each other of queues: a node forwards what its clients want of a queue to the queue's home, where a shadow of the
 // client's session does it, and gets the effects back. Everything of one turn of a core is one batch:
 //
-//   u8 version (1) | u64 number, from 1 without gaps | items: u8 type, fields            big-endian; types are frozen, see PeerItem
+//   u8 version (1) | u64 number, from 1 without gaps | items: u8 type, fields            big-endian; see PeerItem for the types
 //
 // Texts and tables have a u32 length before them, lists a u32 count; a message is u32 size, then as it stands in the store
 // (message_codec.h).
 #pragma once
 
 #include "broker/core/api/effect.h"
+#include "broker/core/peer/limit_counts.h"
 #include "cluster/raft/types.h"
 #include "protocol/base/result.h"
 #include "storage/types.h"
@@ -31,6 +32,10 @@ struct OpenShadow {
     Bytes peer;
     Bytes local;
     Bytes vhost;
+    /// Listings show this name of the client's connection, unless it is empty.
+    Bytes connection_name = {};
+    /// See ProtocolTraits.
+    bool has_no_consumer_timeout = false;
 };
 
 /// A message for queues of the other node. They are numbered from 1 in each stream, in the order in which they come.
@@ -83,7 +88,7 @@ struct PeerAlarm {
     bool spares_workers = false;
 };
 
-/// A direct reply for a client of the other node; or what the node's clients have of what limits count (limit_counts.h).
+/// A direct reply for a client of the other node.
 struct PeerDirectReply {
     Bytes vhost;
     Bytes name;
@@ -217,12 +222,6 @@ struct PeerImport {
     std::uint64_t channel = 0;
 };
 
-/// Follows the OpenShadow of a client that has named its connection. Only listings use the name.
-struct PeerClientName {
-    SessionId session;
-    Bytes name;
-};
-
 /// Takes the place of PeerRefused for a publish that has met Acceptance::passed_over.
 /// The publish still succeeds if a queue elsewhere takes it (see resent_publishes.h).
 struct PeerPassedOver {
@@ -253,7 +252,8 @@ using PeerItem = std::variant<
     PeerDirectReply, PeerLeads, PeerAsksShard, PeerShardState, PeerAsksMessages, PeerMessages,
     ShardPublish, PeerNeeds, ShardDeliver, Attach, PeerAttached, ShardGot, PeerFollows, NotLeader,
     PeerAckBarrier, PeerAckBarrierDone, PeerDetached, PeerRelay, StreamStart, StreamAttach,
-    PeerImport, PeerClientName, PeerPassedOver, PeerAsksMarker, PeerMarker>;
+    PeerImport, LimitCounts, PeerPassedOver, PeerAsksMarker, PeerMarker, JoinGroup, LeaveGroup,
+    StopDeliveries>;
 
 /// The place of `Item` in PeerItem.
 template <class Item, std::size_t index = 0>

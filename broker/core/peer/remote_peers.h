@@ -175,7 +175,7 @@ struct RemoteNode {
     AlarmState alarm;
     /// What its clients have, and what it was last told of this node's, encoded.
     LimitCounts limit_counts;
-    Bytes limit_counts_sent;
+    LimitCounts limit_counts_sent;
 
     // What is asked of it.
     /// By slot; null where free.
@@ -239,14 +239,6 @@ void tell(RemoteNode& peer, const Item& item) {
         begin_peer_batch(peer.out, ++peer.batches_sent);
     }
     append_peer_item(peer.out, item);
-}
-
-/// What versions that do not know `name` pass over.
-inline void send_aside(RemoteNode& peer, MessagePool& pool, ByteView name, Bytes text) {
-    const MessageParts nothing{"", "", ByteView("\0\0", 2), 0};
-    tell(
-        peer,
-        PeerDirectReply{std::move(text), Bytes(name), MessageBuilder::build(pool, nothing, {})});
 }
 
 /// Whose shadow a session of the peers' lane is, by its slot.

@@ -2,6 +2,7 @@
 // Queue, which exists only on the owner or leader.
 #pragma once
 
+#include "broker/core/api/queue_role.h"
 #include "broker/core/api/queue_settings.h"
 #include "broker/core/api/shard_place.h"
 #include "broker/core/queue/id_accounts.h"
@@ -48,6 +49,8 @@ struct QueueEntry {
     bool exclusive = false;
     /// See PutQueue::is_stream.
     bool is_stream = false;
+    /// This is role_of() the queue, and changes with its arguments.
+    QueueRole role = QueueRole::plain;
     amqp::Table arguments;
     /// This counts the memory of the queue's definition.
     MemoryShare memory;
@@ -83,6 +86,7 @@ struct QueueEntry {
     /// For another queue, it is the largest size of its record since its last reclaim.
     std::optional<std::uint64_t> reclaimed_bytes;
 
+    const RoleRules& rules() const { return rules_of(role); }
     /// Returns the owner or leader, or the shard if that has no leader.
     cluster::NodeId destination() const { return server.value() ? server : home; }
     /// Returns what this node's disk has of the queue, or null if it stores none of it.

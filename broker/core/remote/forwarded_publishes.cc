@@ -24,7 +24,7 @@ void await_commit(RemoteNode& peer, cluster::NodeId shard) {
 bool writes_table(const Topology& topology, const ShardPublish& item) {
     const QueueEntry* const queue =
         item.queues.size() == 1 ? topology.find_entry(item.queues.front()) : nullptr;
-    return queue && is_table_name(queue->name);
+    return queue && queue->rules().is_table;
 }
 
 /// Returns false if the queue has never had enough messages to reach its limit.

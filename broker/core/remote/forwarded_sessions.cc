@@ -1,6 +1,5 @@
 #include "broker/core/remote/forwarded_sessions.h"
 
-#include "broker/core/api/guest.h"
 #include "broker/core/context/sessions.h"
 #include "broker/core/delivery/direct_replies.h"
 
@@ -34,7 +33,8 @@ std::optional<storage::Seq> seq_of(
 }
 
 bool is_method(const LaneCommand& command) {
-    return std::holds_alternative<Perform>(command) || std::holds_alternative<Consume>(command);
+    return std::holds_alternative<Perform>(command) || std::holds_alternative<Consume>(command) ||
+           std::holds_alternative<LeaveGroup>(command);
 }
 
 /// The slot of a new consumer may only hold one that BasicMethods::free_slot is meant to replace.
@@ -96,11 +96,17 @@ Result<void> ForwardedSessions::handle(RemoteNode& peer, OpenShadow& item) {
     request.peer = std::move(item.peer);
     request.local = std::move(item.local);
     request.internal = request.owner = true;
+    request.origin_node = peer.name;
+    // The client's node has checked its rights, and sends its prefetch counts.
+    request.traits = {
+        .uses_tables = true,
+        .chooses_prefetch = true,
+        .has_no_consumer_timeout = item.has_no_consumer_timeout};
     sessions_.perform(sessions_.forwarded_lane(), Login{id, std::move(request)});
     VhostRequest vhost;
     vhost.vhost = std::move(item.vhost);
-    // Listings show which node the client is connected to.
-    vhost.client_properties.add_string(kGuestNode, peer.name);
+    if (!item.connection_name.empty())
+        vhost.client_properties.add_string("connection_name", item.connection_name);
     sessions_.perform(sessions_.forwarded_lane(), OpenVhost{id, std::move(vhost)});
     if (SessionState* const forwarded = sessions_.find(sessions_.forwarded_lane(), id)) {
         forwarded->delivery_credit.limit = std::clamp(
@@ -108,12 +114,6 @@ Result<void> ForwardedSessions::handle(RemoteNode& peer, OpenShadow& item) {
             kDeliveryWindowBytes,
             kForwardedWindowBytesMax);
     }
-    return {};
-}
-
-Result<void> ForwardedSessions::handle(RemoteNode& peer, PeerClientName& item) {
-    if (SessionState* const forwarded = find_forwarded(peer, item.session))
-        forwarded->client_properties.add_string("connection_name", item.name);
     return {};
 }
 
@@ -136,6 +136,18 @@ Result<void> ForwardedSessions::handle(RemoteNode& peer, CloseChannel& item) {
 }
 
 Result<void> ForwardedSessions::handle(RemoteNode& peer, Perform& item) {
+    return handle_command(peer, item);
+}
+
+Result<void> ForwardedSessions::handle(RemoteNode& peer, JoinGroup& item) {
+    return handle_command(peer, item);
+}
+
+Result<void> ForwardedSessions::handle(RemoteNode& peer, LeaveGroup& item) {
+    return handle_command(peer, item);
+}
+
+Result<void> ForwardedSessions::handle(RemoteNode& peer, StopDeliveries& item) {
     return handle_command(peer, item);
 }
 

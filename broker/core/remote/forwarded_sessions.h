@@ -20,10 +20,12 @@ public:
         : core_(core), sessions_(sessions), replies_(replies) {}
 
     Result<void> handle(RemoteNode& peer, OpenShadow& item);
-    Result<void> handle(RemoteNode& peer, PeerClientName& item);
     Result<void> handle(RemoteNode& peer, OpenChannel& item);
     Result<void> handle(RemoteNode& peer, CloseChannel& item);
     Result<void> handle(RemoteNode& peer, Perform& item);
+    Result<void> handle(RemoteNode& peer, JoinGroup& item);
+    Result<void> handle(RemoteNode& peer, LeaveGroup& item);
+    Result<void> handle(RemoteNode& peer, StopDeliveries& item);
     Result<void> handle(RemoteNode& peer, Cancel& item);
     Result<void> handle(RemoteNode& peer, Recover& item);
     Result<void> handle(RemoteNode& peer, Settle& item);

@@ -112,7 +112,7 @@ bool RemotePublishes::publish(
     parts.needs_queue = needs_queue(*channel.session, route, command);
     parts.message = std::move(command.message);
     parts.is_awaited = command.publish_seqno || transaction;
-    parts.is_import = channel.session->moves_in();
+    parts.is_import = channel.session->traits.imports_messages;
     parts.is_redrive = is_redriven(*channel.session, *parts.message);
     parts.may_be_successor =
         !core_.freed_ids.empty() && takes_freed_id(core_, route, parts.message);

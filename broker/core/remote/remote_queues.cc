@@ -1,6 +1,5 @@
 #include "broker/core/remote/remote_queues.h"
 
-#include "broker/core/api/tables.h"
 #include "broker/core/context/await_ack_barrier.h"
 #include "broker/core/context/peers.h"
 #include "broker/core/context/sessions.h"
@@ -49,12 +48,17 @@ Shadow& RemoteQueues::open_stub(SessionState& session, RemoteNode& peer) {
     stub->lane = session.lane;
     stub->client = session.id;
     session.remote->shadows.emplace_back(&peer, stub.get());
+    const auto name = session.client_properties.find("connection_name");
     tell(
         peer,
-        OpenShadow{stub->id, session.user, session.peer, session.local, session.vhost->name()});
-    const auto property = session.client_properties.find("connection_name");
-    if (const auto name = property ? property->string() : std::nullopt)
-        tell(peer, PeerClientName{stub->id, Bytes(*name)});
+        OpenShadow{
+            stub->id,
+            session.user,
+            session.peer,
+            session.local,
+            session.vhost->name(),
+            Bytes(name ? name->string().value_or("") : ""),
+            session.traits.has_no_consumer_timeout});
     return *stub;
 }
 
@@ -126,7 +130,9 @@ Done RemoteQueues::declare(ChannelState& channel, const QueueEntry& queue, bool 
     amqp::QueueDeclare passive;
     passive.queue = queue.name;
     passive.passive = true;
-    if (channel.session->traits.stores_state) passive.reserved_1 = kByGroupMember;
+    const RemoteChannel::Place* const place =
+        channel.joined_group == queue.name ? reach(channel, queue) : nullptr;
+    if (place) tell(*place->peer, JoinGroup{place->shadow->id, place->channel, queue.name});
     Done asked = forward_method(channel, queue, std::move(passive), silent);
     if (!asked.has_error()) channel.last_queue = queue.name;
     return asked;
@@ -153,6 +159,17 @@ Done RemoteQueues::remove(
     there.queue = queue.name;
     there.no_wait = false;
     return forward_method(channel, queue, std::move(there), method.no_wait);
+}
+
+Done RemoteQueues::leave_group(ChannelState& channel, const QueueEntry& queue) {
+    const RemoteChannel::Place* const place = reach(channel, queue);
+    std::optional<LaneCommand> again;
+    if (queue.replicated) again = LeaveGroup{channel.session->id, channel.id, queue.name};
+    if (!place) return leader_wait_.wait(channel, queue, std::move(again));
+    await_answer<amqp::QueueDelete>(channel, *place->peer, queue.uid, false);
+    tell(*place->peer, LeaveGroup{place->shadow->id, place->channel, queue.name});
+    channel.remote->again = std::move(again);
+    return {};
 }
 
 Done RemoteQueues::get(
@@ -238,7 +255,7 @@ void RemoteQueues::stop_deliveries(ChannelState& channel) {
         const auto is_there = [&](const RemoteConsumer& one) { return one.peer == place.peer; };
         if (place.is_stopped || std::ranges::none_of(channel.remote->consumers, is_there)) continue;
         place.is_stopped = true;
-        send_method(place, amqp::ChannelFlow{false});
+        tell(*place.peer, StopDeliveries{place.shadow->id, place.channel});
     }
 }
 

@@ -32,6 +32,7 @@ public:
     Done declare(ChannelState& channel, const QueueEntry& queue, bool silent);
     Done purge(ChannelState& channel, const QueueEntry& queue, bool silent);
     Done remove(ChannelState& channel, const QueueEntry& queue, const amqp::QueueDelete& method);
+    Done leave_group(ChannelState& channel, const QueueEntry& queue);
     Done get(ChannelState& channel, const QueueEntry& queue, const amqp::BasicGet& method);
     Done consume(ChannelState& channel, const QueueEntry& queue, const Consume& command);
     /// Stops the consumers at other nodes, and cancels those that need no acknowledgement.

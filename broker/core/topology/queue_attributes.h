@@ -1,6 +1,7 @@
 // What the attributes of an SQS queue mean for the core, which also serves the queue's other clients.
 #pragma once
 
+#include "broker/core/api/queue_names.h"
 #include "broker/core/message/message.h"
 #include "broker/core/topology/vhost_parameter.h"
 
@@ -24,8 +25,6 @@ inline constexpr std::int64_t kSqsRetentionMaxS = 1'209'600;
 /// the queue's name. It does not compete with the other policies, but is laid over their winner.
 inline constexpr ByteView kRedrivePolicyPrefix = "sqs.";
 inline constexpr std::int32_t kRedrivePolicyPriority = 1'000'000;
-
-inline constexpr ByteView kFifoSuffix = ".fifo";
 
 /// Returns true for the exchange in which the delayed messages of a FIFO queue wait.
 inline bool delays_for_fifo(ByteView exchange) {

@@ -1,8 +1,6 @@
 #include "broker/core/topology/topology.h"
 
-#include "broker/core/api/link_queues.h"
 #include "broker/core/api/retired_shards.h"
-#include "broker/core/api/tables.h"
 #include "broker/core/topology/definition_size.h"
 #include "broker/core/topology/queue_arguments.h"
 #include "broker/core/topology/queue_attributes.h"
@@ -220,6 +218,7 @@ Result<void> Topology::apply_one(const PutQueue& command) {
     if (QueueEntry* const found = vhost->find_queue(command.name)) {
         if (found->uid == command.uid && replaces_arguments(command.arguments, found->arguments)) {
             found->arguments = command.arguments;
+            found->role = role_of(found->name, found->arguments, found->is_stream);
             found->settings =
                 make_queue_settings(found->arguments, found->policy, found->is_stream);
             return {};
@@ -250,6 +249,7 @@ Result<void> Topology::apply_one(const PutQueue& command) {
     queue->arguments = command.arguments;
     queue->memory.add(definition_bytes_, queue_size(command));
     queue->is_stream = command.is_stream;
+    queue->role = role_of(command.name, command.arguments, command.is_stream);
     queue->settings = make_queue_settings(queue->arguments, queue->policy, queue->is_stream);
     if (refresh_policy(*queue))
         queue->settings = make_queue_settings(queue->arguments, queue->policy, queue->is_stream);
@@ -533,9 +533,9 @@ bool refresh(
 
 bool Topology::refresh_policy(QueueEntry& queue) {
     const PolicySubject subject = policy_subject(queue.settings.type);
-    const bool parks = has_purpose(queue.arguments, kParkingPurpose) || is_table_name(queue.name);
+    const bool keeps = !queue.rules().takes_discarding_policies;
     return refresh(
-        queue, queue.name, subject, definitions(queue.vhost->name()), compatibility_, parks);
+        queue, queue.name, subject, definitions(queue.vhost->name()), compatibility_, keeps);
 }
 
 void Topology::refresh_policy(Exchange& exchange, ByteView vhost) {

@@ -105,6 +105,8 @@ public:
     }
 
     const AppliedLog& applied() const { return applied_; }
+    /// Returns the level up to which the stored definitions are converted.
+    FeatureLevel feature_level() const { return feature_level_; }
     /// Returns whether the applied log has reached `level`. It turns true at the same log index on
     /// all nodes, and before a node serves clients. A single node supports every level.
     bool supports(FeatureLevel level) const {

@@ -1,6 +1,6 @@
 #include "broker/links/runtime/intake.h"
 
-#include "broker/core/api/link_queues.h"
+#include "broker/core/api/direct_login.h"
 #include "broker/links/transfer/carried_message.h"
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 #include "broker/links/runtime/parking.h"
 
-#include "broker/core/api/link_queues.h"
+#include "broker/core/api/queue_names.h"
 #include "broker/core/core.h"
 #include "broker/core/topology/topology.h"
 #include "broker/links/transfer/carried_message.h"

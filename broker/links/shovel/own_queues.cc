@@ -1,6 +1,6 @@
 #include "broker/links/shovel/own_queues.h"
 
-#include "broker/core/api/link_queues.h"
+#include "broker/core/api/queue_names.h"
 #include "broker/core/matching/consistent_hash.h"
 #include "broker/core/topology/queue_arguments.h"
 #include "broker/core/topology/topology.h"

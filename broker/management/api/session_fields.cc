@@ -1,5 +1,4 @@
 // Fields of connections, channels and consumers.
-#include "broker/core/api/guest.h"
 #include "broker/core/api/tls_peer.h"
 #include "broker/core/queue/stream_log.h"
 #include "broker/core/topology/virtual_host.h"
@@ -48,9 +47,7 @@ void put_provided_name(json::object& out, const SessionState& s, const Context&)
 
 /// A guest's is that of its client.
 json::value node_of(const SessionState& s, const Context& c) {
-    const auto found = s.internal ? s.client_properties.find(kGuestNode) : std::nullopt;
-    const auto node = found ? found->string() : std::nullopt;
-    return node ? json_text(*node) : json::string(c.pids.node);
+    return s.origin_node ? json_text(*s.origin_node) : json::string(c.pids.node);
 }
 
 json::object connection_details(const SessionState& s) {

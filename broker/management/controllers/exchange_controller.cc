@@ -163,9 +163,7 @@ bool add_message(const CallPtr& call, AmqpJob& job) {
     if (message.has_value()) {
         job.publish = std::move(*message);
     } else {
-        // The core looks at the user's rights first.
-        job.methods.emplace_back(refused_publish(
-            std::move(exchange), std::move(routing_key), std::move(message).error()));
+        job.refusal = {{std::move(exchange), std::move(routing_key)}, std::move(message).error()};
     }
     return true;
 }

@@ -1,7 +1,6 @@
 // The endpoints for a queue's messages: peek, move, pause, tail and a stream's remembered offsets.
 // The delayed messages of an exchange have the first two. Requests are forwarded to the node that
 // has the messages.
-#include "broker/core/api/link_queues.h"
 #include "broker/core/context/permission_check.h"
 #include "broker/core/message/delay.h"
 #include "broker/core/message/message_copy.h"
@@ -68,7 +67,7 @@ const QueueEntry* queue_here(
         return call->bad_request("the exchange does not delay messages"), nullptr;
     if (!queue) return call->not_found(), nullptr;
     const bool hides_events = right == Right::read && !call->visitor.monitor &&
-                              has_purpose(queue->arguments, kEventsPurpose) &&
+                              queue->rules().has_events &&
                               !call->api.core.features().events_for_all_readers;
     if (hides_events || !call->may(*call->find_vhost(), right, queue->name)) {
         call->refuse(

@@ -1,7 +1,7 @@
 #include "broker/auth/password_hash.h"
-#include "broker/core/api/link_queues.h"
 #include "broker/core/api/nested_json.h"
-#include "broker/core/api/tables.h"
+#include "broker/core/api/queue_names.h"
+#include "broker/core/api/queue_role.h"
 #include "broker/core/definitions/link_records.h"
 #include "broker/core/definitions/vhost_protection.h"
 #include "broker/core/topology/topology.h"
@@ -108,9 +108,8 @@ public:
             {"arguments", exact_json_of(c.arguments)}});
     }
     void operator()(const PutQueue& c) {
-        if (is_table_name(c.name)) return;
-        if (is_shovel_queue(c.name, c.arguments)) {
-            of_shovels_.emplace(c.vhost, c.name);
+        if (!rules_of(role_of(c.name, c.arguments, c.is_stream)).is_exported) {
+            omitted_queues_.emplace(c.vhost, c.name);
             return;
         }
         const auto type = c.arguments.find("x-queue-type");
@@ -128,9 +127,7 @@ public:
             {"arguments", exact_json_of(arguments)}});
     }
     void operator()(const PutBinding& c) {
-        if (c.to_queue &&
-            (is_table_name(c.destination) || of_shovels_.contains({c.vhost, c.destination})))
-            return;
+        if (c.to_queue && omitted_queues_.contains({c.vhost, c.destination})) return;
         bindings_.push_back(json::object{
             {"source", json_text(c.source)},
             {"vhost", json_text(c.vhost)},
@@ -193,7 +190,7 @@ private:
     /// It is true for the virtual hosts whose default queue type is not classic.
     std::map<Bytes, bool> has_other_default_;
     /// These are the virtual hosts and names of the queues of shovels, which precede their bindings.
-    std::set<std::pair<Bytes, Bytes>> of_shovels_;
+    std::set<std::pair<Bytes, Bytes>> omitted_queues_;
 };
 
 }  // namespace

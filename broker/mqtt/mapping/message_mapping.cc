@@ -191,6 +191,11 @@ ByteView published_topic(
     return is_its_key ? traits.dotted_topic : ByteView();
 }
 
+bool has_original_properties(const Message& message) {
+    const auto headers = amqp::Properties(message.properties()).headers();
+    return amqp::TableView(headers.value_or("")).find(kOriginalHeader).has_value();
+}
+
 void append_mqtt_properties(
     Bytes& out, const Message& message, const MqttConfig& config, Milliseconds now) {
     if (has_plain_properties(message)) return;

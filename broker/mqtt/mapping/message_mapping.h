@@ -47,6 +47,8 @@ struct MappingOptions {
 /// Returns the message's dotted topic, unless it has none or has been routed under another key.
 [[nodiscard]] ByteView published_topic(
     const Message& message, const MessageTraits& traits, const MqttConfig& config);
+/// Returns true if the message carries its properties as an MQTT client has sent them.
+[[nodiscard]] bool has_original_properties(const Message& message);
 /// Appends the properties of MQTT 5. `now` is the wall clock.
 void append_mqtt_properties(
     Bytes& out, const Message& message, const MqttConfig& config, Milliseconds now);

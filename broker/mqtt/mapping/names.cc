@@ -1,6 +1,6 @@
 #include "broker/mqtt/mapping/names.h"
 
-#include "broker/core/api/tables.h"
+#include "broker/core/api/queue_names.h"
 #include "broker/mqtt/codec.h"
 
 #include <fmt/format.h>
@@ -89,10 +89,6 @@ Bytes session_queue_name(ByteView client_id, std::uint8_t qos) {
 Bytes shared_queue_name(ByteView group, ByteView filter) {
     return mqtt_queue_name(
         kSessionQueuePrefix, fmt::format("{}/{}", group, filter), kSharedQueueSuffix);
-}
-
-Bytes will_queue_name(ByteView client_id) {
-    return mqtt_queue_name(kWillQueuePrefix, client_id, "");
 }
 
 }  // namespace lvt::broker::mqtt

@@ -44,7 +44,6 @@ private:
 /// The queue of QoS 1 also has the messages of QoS 2.
 [[nodiscard]] Bytes session_queue_name(ByteView client_id, std::uint8_t qos);
 [[nodiscard]] Bytes shared_queue_name(ByteView group, ByteView filter);
-[[nodiscard]] Bytes will_queue_name(ByteView client_id);
 
 /// A client ID in its virtual host.
 struct ClientName {

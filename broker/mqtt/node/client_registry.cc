@@ -43,7 +43,7 @@ void ClientRegistry::claim(
 }
 
 void ClientRegistry::claim_if_free(const Bytes& key) {
-    if (!entries_.contains(key)) add(key, {kOwnAddress, ++last_number_, peers_, {}});
+    if (!is_claimed(key)) add(key, {kOwnAddress, ++last_number_, peers_, {}});
 }
 
 void ClientRegistry::add(const Bytes& key, Claim claim) {

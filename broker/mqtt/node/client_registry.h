@@ -38,6 +38,7 @@ public:
     /// Claims the key for the node itself, which evicts nobody. It does nothing if this node has a
     /// claim, and fails if another one has. release_own() must follow each outcome.
     void claim_if_free(const Bytes& key);
+    bool is_claimed(const Bytes& key) const { return entries_.contains(key); }
     void release_own(const Bytes& key) { release(key, kOwnAddress); }
 
     void on_relayed(const Relayed& relayed);

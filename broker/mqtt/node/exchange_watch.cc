@@ -69,7 +69,7 @@ void ExchangeWatch::restore_stored(const Bytes& vhost, const Queue& table) {
                 binding_key_of(filter, parts_.config),
                 {}};
             // Each is a change of its own, because its queue may be gone.
-            parts_.change(ChangeDefinitions{{binding}, {}}, [](bool /*is_done*/) {});
+            parts_.administer(ChangeDefinitions{{binding}, {}}, [](const AdminReply& /*reply*/) {});
         }
     }
 }

@@ -30,15 +30,17 @@ NodeHost::NodeHost(
           {
               std::bind_front(&NodeHost::notify, this),
               [this](cluster::NodeId peer, Bytes bytes) { core_.relay(peer, std::move(bytes)); },
-              [this](const Bytes& key, bool is_admitted) { due_wills_.on_claim(key, is_admitted); },
+              [this](const Bytes& key, bool is_admitted) {
+                  if (!will_queues_.on_claim(key, is_admitted))
+                      due_wills_.on_claim(key, is_admitted);
+              },
           }) {
     parts_.notify = [this](const ClientAddress& client, Notice notice) { notify(client, notice); };
     parts_.run = std::bind_front(&NodeHost::run, this);
-    parts_.change = [this](ChangeDefinitions change, std::function<void(bool)> done) {
-        hooks_.administer(
-            std::move(change), [this, done = std::move(done)](const AdminReply& reply) {
-                run([done, is_done = reply.outcome == AdminOutcome::done] { done(is_done); });
-            });
+    parts_.administer = [this](AdminRequest request, std::function<void(const AdminReply&)> done) {
+        hooks_.administer(std::move(request), [this, done = std::move(done)](AdminReply reply) {
+            run(std::bind_front(done, std::move(reply)));
+        });
     };
     arm(Milliseconds(0));
 }
@@ -188,6 +190,7 @@ void NodeHost::tick() {
     core_.await_relayed(registry_.awaited_peers());
     parts_.tables.close_idle_sessions();
     own_wills_.on_tick();
+    will_queues_.on_tick();
     due_wills_.on_tick();
     will_rights_.on_tick();
     exchange_watch_.restore();

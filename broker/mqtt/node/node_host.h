@@ -4,6 +4,7 @@
 
 #include "broker/mqtt/node/due_wills.h"
 #include "broker/mqtt/node/exchange_watch.h"
+#include "broker/mqtt/node/will_queues.h"
 
 #include <atomic>
 #include <mutex>
@@ -73,6 +74,7 @@ private:
     OwnWills own_wills_{parts_};
     WillRights will_rights_{parts_};
     DueWills due_wills_{parts_, own_wills_, will_rights_, registry_};
+    WillQueues will_queues_{parts_, own_wills_, registry_};
     ExchangeWatch exchange_watch_{parts_, registry_};
     /// ServiceParts::in_service is from the definitions up to this index.
     std::uint64_t followed_index_ = 0;

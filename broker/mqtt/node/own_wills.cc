@@ -21,17 +21,22 @@ MessagePtr OwnWills::entry(
         value);
 }
 
-void OwnWills::store(const ClientName& name, const ClientAddress& client, StoredWill will) {
-    parts_.tables.hold(name.vhost);
+std::uint64_t OwnWills::write(
+    const ClientName& name, const StoredWill& will, TableClient::Done done) {
     const std::uint64_t noise = parts_.random.next() >> (64 - kWillStampRandomBits);
     last_stamp_ = std::max(last_stamp_ + 1, parts_.message_ms() << kWillStampRandomBits | noise);
-    records_[key_of(client)] = {name, last_stamp_};
+    parts_.tables.write(name.vhost, entry(name.id, last_stamp_, will.encode()), std::move(done));
+    return last_stamp_;
+}
+
+void OwnWills::store(const ClientName& name, const ClientAddress& client, StoredWill will) {
+    parts_.tables.hold(name.vhost);
     will.node = parts_.topology().node().value();
     will.process = token_of(parts_.topology().node());
-    parts_.tables.write(
-        name.vhost, entry(name.id, last_stamp_, will.encode()), [this, client](bool is_stored) {
-            parts_.notify(client, is_stored ? Notice::will_stored : Notice::will_not_stored);
-        });
+    const std::uint64_t stamp = write(name, will, [this, client](bool is_stored) {
+        parts_.notify(client, is_stored ? Notice::will_stored : Notice::will_not_stored);
+    });
+    records_[key_of(client)] = {name, stamp};
 }
 
 void OwnWills::cancel(const ClientName& name, const ClientAddress& client) {

@@ -29,6 +29,8 @@ public:
     /// Calls `done`, perhaps at once, when the table has answered the connection's writes.
     void finish(const ClientAddress& client, std::optional<StoredWill> waiting, Done done);
 
+    /// Writes a new record, and returns its stamp. `done` learns whether it is stored.
+    std::uint64_t write(const ClientName& name, const StoredWill& will, TableClient::Done done);
     /// Replaces the record with this stamp, or erases it if `value` is empty. It tries until the
     /// record has changed, and calls `done` after the first try.
     void update(const ClientName& name, std::uint64_t stamp, const Bytes& value, Done done);

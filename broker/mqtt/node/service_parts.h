@@ -37,8 +37,8 @@ struct ServiceParts {
     std::function<void(const ClientAddress&, Notice)> notify = nullptr;
     /// Runs the function as a later turn, whose commands for the tables it then submits.
     std::function<void(std::function<void()>)> run = nullptr;
-    /// The function gets the outcome in a later turn.
-    std::function<void(ChangeDefinitions, std::function<void(bool)>)> change = nullptr;
+    /// The function gets the reply in a later turn.
+    std::function<void(AdminRequest, std::function<void(const AdminReply&)>)> administer = nullptr;
     Time now = {};
     ServiceList in_service = {};
 };

@@ -21,7 +21,8 @@ TableClient::Link& TableClient::link_of(const Bytes& vhost) {
     LoginRequest login;
     login.internal = login.owner = true;
     login.peer = "the MQTT service";
-    login.traits.stores_state = login.traits.has_will = true;
+    login.traits = {
+        .uses_tables = true, .has_will = true, .resends_publishes = true, .chooses_prefetch = true};
     open->core.log_in(std::move(login));
     open->core.open_vhost({vhost, {}, UINT16_MAX, 0, 0});
     return *open;

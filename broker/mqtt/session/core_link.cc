@@ -1,8 +1,5 @@
 #include "broker/mqtt/session/core_link.h"
 
-#include "broker/core/api/tables.h"
-#include "broker/core/message/publish_check.h"
-
 #include <algorithm>
 
 namespace lvt::broker::mqtt {
@@ -17,19 +14,36 @@ void CoreLink::perform(amqp::Method method, Done done, ChannelId channel) {
     request(channel, Perform{core_.id(), channel, std::move(boxed)}, std::move(done));
 }
 
-void CoreLink::may_publish(ByteView exchange, ByteView key, std::function<void(bool)> done) {
-    // The core checks the permissions first, and otherwise answers with this fault.
-    constexpr amqp::ReplyCode kPermitted = amqp::ReplyCode::precondition_failed;
-    perform(
-        refused_publish(Bytes(exchange), Bytes(key), {kPermitted, "a permission check"}),
-        [done = std::move(done)](const amqp::AmqpError* error) {
-            done(error && error->code == kPermitted);
-        });
+void CoreLink::may_publish(ByteView exchange, ByteView key, Done done, ChannelId channel) {
+    const RoutingTarget target{Bytes(exchange), Bytes(key)};
+    request(channel, CheckWrite{core_.id(), channel, target}, std::move(done));
 }
 
 void CoreLink::may_read(ByteView exchange, ByteView key, Done done) {
-    perform(
-        amqp::QueueBind{kOnlyReadCheck, {}, Bytes(exchange), Bytes(key), false, {}},
+    const RoutingTarget target{Bytes(exchange), Bytes(key)};
+    request(kTopologyChannel, CheckRead{core_.id(), kTopologyChannel, target}, std::move(done));
+}
+
+void CoreLink::bind_all(BindingKeys bindings, Done done) {
+    request(
+        kTopologyChannel,
+        BindAll{core_.id(), kTopologyChannel, std::move(bindings)},
+        std::move(done));
+}
+
+void CoreLink::join_group(Bytes queue) {
+    submit(kTopologyChannel, JoinGroup{core_.id(), kTopologyChannel, std::move(queue)});
+}
+
+void CoreLink::leave_group(Bytes queue, Done done) {
+    request(
+        kGroupChannel, LeaveGroup{core_.id(), kGroupChannel, std::move(queue)}, std::move(done));
+}
+
+void CoreLink::delete_leftover(Bytes queue, Done done) {
+    request(
+        kTopologyChannel,
+        DeleteLeftover{core_.id(), kTopologyChannel, std::move(queue)},
         std::move(done));
 }
 
@@ -40,7 +54,7 @@ void CoreLink::store(MessagePtr entry, std::function<void(bool)> done) {
 }
 
 void CoreLink::confirm_acks(std::function<void(bool)> done) {
-    submit(kConsumeChannel, Lease{core_.id(), kConsumeChannel, ++last_seqno_, {}});
+    submit(kConsumeChannel, AwaitDurable{core_.id(), kConsumeChannel, ++last_seqno_});
     stores_.emplace(last_seqno_, std::move(done));
 }
 

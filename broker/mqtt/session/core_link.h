@@ -36,9 +36,15 @@ public:
     void request(ChannelId channel, LaneCommand command, Done done);
     void perform(amqp::Method method, Done done, ChannelId channel = kTopologyChannel);
     /// Asks whether the user may publish there, and publishes nothing.
-    void may_publish(ByteView exchange, ByteView key, std::function<void(bool)> done);
+    void may_publish(
+        ByteView exchange, ByteView key, Done done, ChannelId channel = kTopologyChannel);
     /// Asks whether the user may bind with this key, and binds nothing.
     void may_read(ByteView exchange, ByteView key, Done done);
+    // These send the core's commands with the same names.
+    void bind_all(BindingKeys bindings, Done done);
+    void join_group(Bytes queue);
+    void leave_group(Bytes queue, Done done);
+    void delete_leftover(Bytes queue, Done done);
     void acknowledge(ConsumerSlot slot, DeliveryIndex index) {
         core_.settle(kConsumeChannel, {slot, index, 1}, Outcome::ack);
     }

@@ -82,9 +82,11 @@ void Inbox::check_permission(const PublishPacket& packet, ShortView key) {
     context_.is_busy = true;
     auto kept = std::make_shared<KeptPublish>(packet);
     context_.link.may_publish(
-        context_.config.exchange, key, [this, kept, key = Bytes(key)](bool may) {
+        context_.config.exchange,
+        key,
+        [this, kept, key = Bytes(key)](const amqp::AmqpError* error) {
             context_.is_busy = false;
-            if (!may) return refuse(kept->packet, Reason::not_authorized);
+            if (error) return refuse(kept->packet, Reason::not_authorized);
             auto& keys = extras().permitted_keys;
             if (keys.size() == kPermittedKeysMax) keys.clear();
             keys.insert(key);

@@ -4,6 +4,7 @@
 #include "broker/auth/token_text.h"
 #include "broker/core/api/tls_peer.h"
 #include "broker/mqtt/mapping/names.h"
+#include "broker/mqtt/session/traits.h"
 
 #include <fmt/format.h>
 
@@ -356,13 +357,6 @@ constexpr int kForeignClaimsMax = 5;
 /// The ID is part of each message of a client that uses No Local.
 constexpr std::size_t kClientIdBytesMax = 4096;
 
-constexpr ProtocolTraits kMqttTraits{
-    .family = "mqtt",
-    .stores_state = true,
-    .has_will = true,
-    .has_client_id = true,
-    .has_light_channels = true};
-
 ByteView protocol_name(Version version, bool is_websocket) {
     const ByteView name = version == Version::v5     ? "Web MQTT 5-0"
                           : version == Version::v3_1 ? "Web MQTT 3-1-0"
@@ -377,7 +371,7 @@ amqp::Table client_properties_of(ByteView client_id, const Properties& propertie
             user_properties.add_string(ShortView::cut(one.name), one.text);
     });
     amqp::Table out;
-    out.add_string(kClientIdProperty, client_id);
+    out.add_string("client_id", client_id);
     if (!user_properties.empty()) out.add_table("user_property", user_properties);
     return out;
 }
@@ -492,6 +486,7 @@ void Session::apply(const LoginDecided& decided) {
     request.vhost = handshake_->vhost;
     request.client_properties = std::move(handshake_->client_properties);
     request.heartbeat_s = keep_alive_s_;
+    request.client_id = context_.client_id;
     context_.open_vhost(std::move(request));
 }
 

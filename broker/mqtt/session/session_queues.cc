@@ -1,5 +1,6 @@
 #include "broker/mqtt/session/session_queues.h"
 
+#include "broker/core/api/queue_names.h"
 #include "broker/core/api/tables.h"
 #include "broker/mqtt/codec.h"
 #include "broker/mqtt/mapping/names.h"
@@ -48,14 +49,19 @@ amqp::QueueDeclare SessionQueues::shared_declaration(ByteView filter) const {
                 : kCleanGroupExpirySeconds);
 }
 
+void SessionQueues::send_declaration(amqp::QueueDeclare method, Done done) {
+    if (method.queue.ends_with(kSharedQueueSuffix)) context_.link.join_group(method.queue);
+    context_.link.perform(std::move(method), std::move(done));
+}
+
 void SessionQueues::declare(amqp::QueueDeclare method, Done done) {
     amqp::QueueDeclare passive;
     passive.queue = method.queue;
     passive.passive = true;
-    context_.link.perform(
+    send_declaration(
         std::move(method), [this, passive, done = std::move(done)](const amqp::AmqpError* error) {
             if (!error || error->code != amqp::ReplyCode::precondition_failed) return done(error);
-            context_.link.perform(passive, [done, first = *error](const amqp::AmqpError* missing) {
+            send_declaration(passive, [done, first = *error](const amqp::AmqpError* missing) {
                 done(missing ? &first : nullptr);
             });
         });
@@ -69,7 +75,7 @@ void SessionQueues::attach(const Bytes& filter, const SubscriptionOptions& optio
         // clean member may have created it again. The declaration makes it persistent.
         done = [this, filter, joined = std::move(done)](const amqp::AmqpError* error) {
             if (error) return joined(error);
-            context_.link.perform(
+            send_declaration(
                 shared_declaration(filter),
                 [joined](const amqp::AmqpError* /*predeclared*/) { joined(nullptr); });
         };
@@ -246,17 +252,14 @@ void SessionQueues::store_entry(const Change::Entry& entry) {
 
 void SessionQueues::on_group(bool is_abandoned) {
     if (!ends_groups_) return;
-    amqp::QueueDelete remove;
-    remove.queue = shared_declaration(change_->left_groups.back()).queue;
-    remove.if_unused = true;
-    remove.reserved_1 = kByGroupMember;
+    Bytes queue = shared_declaration(change_->left_groups.back()).queue;
     change_->left_groups.pop_back();
     if (!is_abandoned) return finish_change();
     // The deletion fails if a clean session is a member, or any has joined since the search.
     const Done go_on = [this](const amqp::AmqpError* /*in_use*/) {
         if (ends_groups_) finish_change();
     };
-    context_.link.perform(std::move(remove), go_on, kGroupChannel);
+    context_.link.leave_group(std::move(queue), go_on);
 }
 
 bool SessionQueues::stop_ending_groups() {
@@ -312,16 +315,11 @@ void SessionQueues::bind_batches(std::vector<BindingBatch> batches, std::functio
     if (batches.empty() || context_.failure) return done();
     const BindingBatch batch = std::move(batches.back());
     batches.pop_back();
-    Bytes keys;
-    for (const Bytes& key : batch.keys) amqp::append_value(keys, {'S', key});
-    amqp::QueueBind bind;
-    bind.queue = batch.queue.queue;
-    bind.exchange = context_.config.exchange;
-    bind.arguments.add_value(kBindingKeysArgument, {'A', keys});
+    const BindingKeys bind{batch.queue.queue, context_.config.exchange, batch.keys};
     Done go_on = [this, batches = std::move(batches), done = std::move(done)](
                      const amqp::AmqpError* /*error*/) { bind_batches(batches, done); };
     declare(batch.queue, [this, bind, go_on = std::move(go_on)](const amqp::AmqpError* error) {
-        error ? go_on(error) : context_.link.perform(bind, go_on);
+        error ? go_on(error) : context_.link.bind_all(bind, go_on);
     });
 }
 
@@ -381,8 +379,7 @@ void SessionQueues::open(Start start, Opened done) {
     if (start == Start::first) return create();
     if (start == Start::clean) {
         return remove_queues(
-            {will_queue_name(id), session_queue_name(id, 0), session_queue_name(id, 1)},
-            [this] { create(); });
+            {session_queue_name(id, 0), session_queue_name(id, 1)}, [this] { create(); });
     }
     opening_->is_reading = true;
     begin_table_read(context_, kSessionTable, "#", session_queue_name(id, 1));
@@ -395,10 +392,9 @@ void SessionQueues::on_entry(const Message& entry) {
         const Bytes& id = context_.client_id;
         if (!opening_->stored.admits(context_.core.user()))
             return context_.fail(Reason::not_authorized, Bytes(kForeignClientId));
-        if (opening_->stored.exists)
-            return remove_queues({will_queue_name(id)}, [this] { confirm_existence(); });
+        if (opening_->stored.exists) return confirm_existence();
         opening_->stored = {};
-        std::vector<Bytes> stale{will_queue_name(id), session_queue_name(id, 0)};
+        std::vector<Bytes> stale{session_queue_name(id, 0)};
         // A persistent session adopts a queue that came with imported definitions.
         if (expiry_s_ == 0) stale.push_back(session_queue_name(id, 1));
         remove_queues(std::move(stale), [this] { create(); });
@@ -407,11 +403,10 @@ void SessionQueues::on_entry(const Message& entry) {
 
 void SessionQueues::remove_queues(std::vector<Bytes> names, std::function<void()> done) {
     if (names.empty()) return done();
-    amqp::QueueDelete method;
-    method.queue = std::move(names.back());
+    Bytes name = std::move(names.back());
     names.pop_back();
-    context_.link.perform(
-        std::move(method),
+    context_.link.delete_leftover(
+        std::move(name),
         [this, names = std::move(names), done = std::move(done)](const amqp::AmqpError* error) {
             const bool is_denied = error && error->code == amqp::ReplyCode::access_refused;
             if (is_denied || !stops_opening(error)) remove_queues(names, done);

@@ -109,6 +109,8 @@ private:
     amqp::QueueDeclare shared_declaration(ByteView filter) const;
     amqp::QueueDeclare declaration(Bytes name, bool is_durable, std::uint32_t expiry_s) const;
     amqp::QueueDeclare own_declaration(ConsumerSlot slot) const;
+    /// Also joins the group, if the queue is that of a shared subscription.
+    void send_declaration(amqp::QueueDeclare method, Done done);
     /// Accepts an existing queue with other arguments.
     void declare(amqp::QueueDeclare method, Done done);
     /// Declares, binds and consumes as far as necessary, and notes the subscription.

@@ -1,7 +1,6 @@
 #include "broker/mqtt/session/will.h"
 
 #include "broker/auth/backend_outage.h"
-#include "broker/core/message/publish_check.h"
 #include "broker/mqtt/mapping/names.h"
 
 #include <algorithm>
@@ -20,7 +19,8 @@ void Will::prepare(
     will_.user = context.core.user();
     const Bytes key(ShortText::key_of(will_.topic, context.config)->view());
     context.link.open_exempt(kTopologyChannel);
-    context.link.may_publish(context.config.exchange, key, done);
+    context.link.may_publish(
+        context.config.exchange, key, [done](const amqp::AmqpError* error) { done(!error); });
 }
 
 bool Will::publish(Inbox& inbox) const {
@@ -33,14 +33,8 @@ bool Will::publish(Inbox& inbox) const {
 void Will::check_again(Context& context) const {
     // The will's own publish is checked, but it cannot ask a login backend from behind an alarm.
     if (is_published && will_.delay_s == 0 && context.core.blocked_reason().empty()) return;
-    Bytes key(ShortText::key_of(will_.topic, context.config)->view());
-    context.link.perform(
-        refused_publish(
-            context.config.exchange,
-            std::move(key),
-            {amqp::ReplyCode::precondition_failed, "a permission check"}),
-        nullptr,
-        kWillChannel);
+    const Bytes key(ShortText::key_of(will_.topic, context.config)->view());
+    context.link.may_publish(context.config.exchange, key, nullptr, kWillChannel);
 }
 
 bool Will::is_refusal(const LaneEffect& effect) {

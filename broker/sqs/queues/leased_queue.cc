@@ -91,7 +91,7 @@ void LeasedQueue::when_durable(std::function<void(bool)> then) {
 
 void LeasedQueue::when_committed(std::function<void(bool)> then) {
     send_notes();
-    tools_.session.lease(channel(), ++last_number_, {});
+    tools_.session.await_durable(channel(), ++last_number_);
     waiting_.emplace(last_number_, std::move(then));
 }
 

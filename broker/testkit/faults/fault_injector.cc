@@ -455,7 +455,7 @@ void FaultInjector::describe(
         const auto found = channel.consumers.find(cancel->slot);
         if (found == channel.consumers.end()) {
             // The read of a table ends with a cancel.
-            if (client.traits.stores_state) trigger.on = {};
+            if (client.traits.uses_tables) trigger.on = {};
             return;
         }
         trigger.queues.push_back(found->second.queue);

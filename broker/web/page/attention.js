@@ -17,7 +17,7 @@ const HOLDS_SECONDS = 60;
 // A queue is listed for so long after its delivery limit has dropped a message.
 const DROPPED_MS = 24 * 3600 * 1000;
 // MQTT's stores have no consumer.
-const KEPT_FOR_MQTT = /^(amq\.mqtt\.|mqtt-will-)/;
+const KEPT_FOR_MQTT = /^amq\.mqtt\./;
 const OF_SESSION = /^mqtt-subscription-.*qos[01]$/;
 const OF_LINK = /^(federation: |amq\.gen-)/;
 // The queue of a sleeping device has no consumer for this long before it looks abandoned.

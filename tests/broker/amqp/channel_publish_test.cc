@@ -13,12 +13,11 @@ protected:
 
     /// The core is to fail the channel with this, unless a right is missing.
     void expect_refused(ByteView text) {
-        const auto command = expect_command<Perform>();
-        const auto& refused = std::get<amqp::BasicReturn>(*command.method);
-        EXPECT_EQ(refused.reply_code, 406);
-        EXPECT_EQ(refused.reply_text, text);
-        EXPECT_EQ(refused.exchange, "x");
-        EXPECT_EQ(refused.routing_key, "key");
+        const auto refused = expect_command<PublishRefused>();
+        EXPECT_EQ(refused.error->code, amqp::ReplyCode::precondition_failed);
+        EXPECT_EQ(refused.error->text, text);
+        EXPECT_EQ(refused.target->exchange, "x");
+        EXPECT_EQ(refused.target->routing_key, "key");
     }
 
     Bytes with_user_id(ShortView user) {

@@ -78,6 +78,7 @@ leveret_test(core_cluster_test
         failover/shard_failover_test.cc
         failover/transaction_failover_test.cc
         failover/waiting_close_test.cc
+        methods/explicit_commands_test.cc
         methods/held_acks_test.cc
         methods/large_transaction_test.cc
         methods/logins_test.cc

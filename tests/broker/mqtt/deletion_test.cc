@@ -1,6 +1,6 @@
 // Tests MQTT publishes that meet the conditional deletion of a queue.
+#include "broker/core/api/queue_names.h"
 #include "broker/core/api/tables.h"
-#include "broker/core/topology/clean_group.h"
 #include "broker/core/topology/topology.h"
 #include "tests/broker/mqtt/cluster_fixture.h"
 
@@ -115,7 +115,7 @@ TEST_P(MqttDeletionTest, AGroupStaysForAMemberThatHasJoinedAndGoneOfflineSinceTh
         member->consume(1, "group", true);
         member->call<amqp::BasicCancelOk>(1, amqp::BasicCancel{"ctag", false});
     }
-    leaving.send(1, amqp::QueueDelete{kByGroupMember, "group", true, false, false});
+    leaving.submit(LeaveGroup{leaving.id(), ChannelId(1), Bytes("group")});
     cluster_.advance(500ms);
     EXPECT_EQ(leaving.expect<amqp::ChannelClose>().reply_code, 406);
 }
@@ -141,7 +141,7 @@ TEST_P(MqttDeletionTest, AGroupThatACleanMemberRecreatesDuringAJoinBecomesPersis
     run(member, GetParam());
     const QueueEntry* const group = vhost.find_queue(put.name);
     ASSERT_TRUE(group);
-    EXPECT_FALSE(is_clean_group(group->name, group->arguments));
+    EXPECT_EQ(group->role, QueueRole::subscriber);
 }
 
 TEST_P(MqttDeletionTest, ATakeoverKeepsASubscriptionBehindTheDeletionOfAGroup) {

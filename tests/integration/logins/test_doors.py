@@ -393,7 +393,7 @@ class PortForNodes(ManagementCase):
         greeting = b""
         while len(greeting) < 7 + len("doors") + 16:
             greeting += client.recv(1000)
-        text = b"leveret dials\x02\x05doors" + self.nonce + greeting[-16:]
+        text = b"leveret dials\x03\x05doors" + self.nonce + greeting[-16:]
         client.sendall(hmac.new(secret, text, hashlib.sha256).digest())
         return client.recv(1)
 

@@ -218,14 +218,13 @@ TEST(Requeue, AnMqttSubscriberHasNoConsumerTimeout) {
     EXPECT_FALSE(device.unacked.is_overdue);
 }
 
-TEST(QueueLimits, NoPolicyChangesTheDelayOfAWill) {
+TEST(QueueLimits, NoPolicyMakesTheDeliveriesOfAnMqttSessionFail) {
     QueueComponents components;
-    Queue& queue =
-        components.declare("mqtt-will-device", amqp::Table().add_long("x-message-ttl", 5000));
-    queue.entry.policy.add_long("message-ttl", 10).add_long("expires", 10);
+    Queue& queue = components.declare("mqtt-subscription-deviceqos1");
+    queue.entry.policy.add_long("delivery-limit", 5).add_string("delayed-retry-type", "all");
     components.queue_limits.apply_settings(queue.entry);
-    EXPECT_EQ(queue.entry.settings.message_ttl_ms, 5000u);
-    EXPECT_FALSE(queue.entry.settings.expires_ms);
+    EXPECT_FALSE(queue.entry.settings.delivery_limit);
+    EXPECT_EQ(queue.entry.settings.delayed_retry, DelayedRetry::disabled);
 }
 
 TEST(Consumers, SmallMessagesDoNotWaitForTheMemoryOfLargeOnes) {

@@ -32,7 +32,10 @@ void append_later_items(Bytes& out, SessionId id, ChannelId channel) {
         id, channel, 6, std::make_unique<amqp::BasicConsume>(), ClaimList{2, {}, {7, 8, 9}}};
     append_peer_item(out, StreamAttach{std::move(attach)});
     append_peer_item(out, PeerImport{10});
-    append_peer_item(out, PeerClientName{id, "worker 7"});
+    append_peer_item(out, LimitCounts{{{"/", 3}}, {{"guest", {2, 70'000}}}});
+    append_peer_item(out, JoinGroup{id, channel, Bytes("group")});
+    append_peer_item(out, LeaveGroup{id, channel, Bytes("group")});
+    append_peer_item(out, StopDeliveries{id, channel});
     append_peer_item(out, PeerPassedOver{11});
 }
 
@@ -121,6 +124,15 @@ Item next(PeerBatchReader& reader) {
     PeerItem item;
     EXPECT_TRUE(reader.next(item).value());
     return std::get<Item>(std::move(item));
+}
+
+TEST(PeerItem, LimitCountsComeBackAsTheyWere) {
+    const LimitCounts counts{{{"/", 3}}, {{"guest", {2, 70'000}}}};
+    MessagePool pool;
+    Bytes bytes;
+    append_peer_item(bytes, counts);
+    PeerBatchReader reader(bytes, pool);
+    EXPECT_EQ(next<LimitCounts>(reader), counts);
 }
 
 TEST(PeerItem, ComesAsItWent) {

@@ -1,5 +1,4 @@
 // Limits of users and virtual hosts count the clients of all nodes.
-#include "broker/core/peer/limit_counts.h"
 #include "tests/broker/core/support/remote_queue_fixture.h"
 
 namespace lvt::broker {
@@ -61,17 +60,6 @@ TEST_P(ClusterLimits, ConnectionsOfAnUnreachableNodeDoNotCount) {
     cluster.join(0, 1);
     cluster.run();
     EXPECT_NE(refusal(0), "");
-}
-
-TEST(LimitCounts, ComeBackAsTheyWere) {
-    LimitCounts counts;
-    counts.vhosts["/"] = 3;
-    counts.users["guest"] = {2, 70'000};
-    const Bytes bytes = counts.encode();
-    EXPECT_EQ(LimitCounts::decode(bytes), counts);
-    for (std::size_t size = 0; size < bytes.size(); ++size)
-        EXPECT_EQ(LimitCounts::decode(ByteView(bytes).substr(0, size)), std::nullopt) << size;
-    EXPECT_EQ(LimitCounts::decode(bytes + "x"), std::nullopt);
 }
 
 INSTANTIATE_TEST_SUITE_P(Modes, ClusterLimits, remote_modes(), name_of_mode);

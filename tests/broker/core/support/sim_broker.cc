@@ -23,10 +23,10 @@ Bytes properties_of(bool persistent) {
 
 SimClient::SimClient(
     SimBroker& broker, std::size_t lane, std::uint32_t slot, std::uint32_t epoch, bool owner)
-    : broker_(broker), lane_(lane) {
+    : broker_(broker), lane_(lane), id_{slot, epoch} {
     auto& home = *broker.lanes_[lane];
     connection_ = std::make_unique<Connection>(SessionParts{
-        SessionId{slot, epoch},
+        id_,
         broker.session_options_,
         home.pool,
         broker.random_,
@@ -34,6 +34,11 @@ SimClient::SimClient(
         home.commands,
         PeerInfo{"127.0.0.1:1", true, {}, nullptr, nullptr, owner},
         broker.clock_.now()});
+}
+
+void SimClient::submit(LaneCommand command) {
+    broker_.run();
+    broker_.lanes_[lane_]->to_core.emplace_back().push_back(std::move(command));
 }
 
 void SimClient::send(std::uint16_t channel, const amqp::Method& method) {

@@ -61,6 +61,9 @@ public:
     /// Ends the handshake after SimBroker::begin_login().
     void open_vhost(ByteView vhost);
     void send(std::uint16_t channel, const amqp::Method& method);
+    /// Runs the broker, and then sends a command that AMQP has no method for.
+    void submit(LaneCommand command);
+    SessionId id() const { return id_; }
     void send_bytes(ByteView bytes) { to_broker_ += bytes; }
     void publish(
         std::uint16_t channel, ByteView exchange, ByteView key, ByteView body,
@@ -107,6 +110,7 @@ private:
 
     SimBroker& broker_;
     std::size_t lane_;
+    SessionId id_;
     std::unique_ptr<Connection> connection_;
     Bytes to_broker_;
     std::optional<Bytes> mqtt_client_id_;

@@ -1,5 +1,6 @@
 // Logs the clients of a simulated broker in.
 #include "broker/core/api/tables.h"
+#include "broker/mqtt/session/traits.h"
 #include "tests/broker/core/support/sim_broker.h"
 
 namespace lvt::broker {
@@ -57,14 +58,9 @@ SimClient& SimBroker::connect_as_mqtt(ByteView client_id) {
 void SimClient::pose_as_mqtt(CommandBatch& commands) const {
     for (LaneCommand& command : commands) {
         if (auto* const login = std::get_if<Login>(&command))
-            login->request->traits = {
-                .family = "mqtt",
-                .stores_state = true,
-                .has_will = true,
-                .has_client_id = true,
-                .has_light_channels = true};
+            login->request->traits = mqtt::kMqttTraits;
         else if (auto* const open = std::get_if<OpenVhost>(&command))
-            open->request->client_properties.add_string(kClientIdProperty, *mqtt_client_id_);
+            open->request->client_id = *mqtt_client_id_;
         else if (
             auto* const publish = std::get_if<Publish>(&command);
             publish && is_table_name(publish->message->exchange()))
