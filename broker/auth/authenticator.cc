@@ -1,36 +1,8 @@
 #include "broker/auth/authenticator.h"
 
-#include "broker/auth/password_hash.h"
-
 #include <utility>
 
 namespace lvt::broker {
-
-namespace {
-
-class InternalBackend final : public LoginBackend {
-public:
-    explicit InternalBackend(std::function<const Bytes*(ByteView)> find_hash)
-        : find_hash_(std::move(find_hash)) {}
-
-    void check(const LoginAttempt& attempt, LoginDone done) override {
-        const Bytes* const hash = find_hash_(attempt.user);
-        // An unknown user takes as long to reject as a wrong password.
-        if (attempt.is_proved ? hash != nullptr
-                              : verify_password(attempt.password, hash ? *hash : ByteView()))
-            return done({Principal{attempt.user}});
-        done({std::nullopt, attempt.is_proved ? "there is no such user" : "invalid credentials"});
-    }
-
-private:
-    std::function<const Bytes*(ByteView)> find_hash_;
-};
-
-}  // namespace
-
-std::shared_ptr<LoginBackend> internal_backend(std::function<const Bytes*(ByteView)> find_hash) {
-    return std::make_shared<InternalBackend>(std::move(find_hash));
-}
 
 struct Authenticator::Pending {
     LoginAttempt attempt;

@@ -34,9 +34,14 @@ public:
 
 using LoginBackends = std::vector<std::shared_ptr<LoginBackend>>;
 
-/// Returns the backend `internal`. `find_hash` returns a user's password hash, or null if there is
-/// no such user.
-std::shared_ptr<LoginBackend> internal_backend(std::function<const Bytes*(ByteView)> find_hash);
+/// Runs `work` where it does not delay the core's thread, and then `done` on that thread.
+using RunAside = std::function<void(std::function<void()> work, std::function<void()> done)>;
+
+/// This is the RunAside of a broker without threads.
+inline void run_at_once(const std::function<void()>& work, const std::function<void()>& done) {
+    work();
+    done();
+}
 
 class Authenticator {
 public:
@@ -58,6 +63,8 @@ public:
     /// Returns false while the cluster may have changed its users without this node. The core holds
     /// its own clients back then, and every other caller of check() must ask this first.
     std::function<bool()> has_current_users = [] { return true; };
+    /// New passwords are hashed through this function if their algorithm is slow.
+    RunAside run_aside = run_at_once;
 
 private:
     struct Pending;

@@ -12,9 +12,16 @@ namespace lvt::broker {
 
 namespace {
 
-constexpr std::size_t kSaltBytes = 4;
+constexpr std::size_t kSaltBytesMax = 16;
+/// A hash does not record these two, so they are frozen.
+constexpr int kPbkdf2Rounds = 600'000;
+constexpr int kPbkdf2KeyBytes = 32;
 
 using Digest = std::array<unsigned char, EVP_MAX_MD_SIZE>;
+
+const unsigned char* octets(ByteView bytes) {
+    return reinterpret_cast<const unsigned char*>(bytes.data());
+}
 
 /// False where `kind` is null: the system's policy forbids it, as it may MD5.
 bool digest_by(const EVP_MD* kind, ByteView salt, ByteView password, Digest& digest) {
@@ -35,19 +42,33 @@ bool md5(ByteView salt, ByteView password, Digest& digest) {
     static const EVP_MD* const kind = EVP_MD_fetch(nullptr, "MD5", nullptr);
     return digest_by(kind, salt, password, digest);
 }
+bool pbkdf2(ByteView salt, ByteView password, Digest& digest) {
+    return PKCS5_PBKDF2_HMAC(
+               password.data(),
+               static_cast<int>(password.size()),
+               octets(salt),
+               static_cast<int>(salt.size()),
+               kPbkdf2Rounds,
+               EVP_sha256(),
+               kPbkdf2KeyBytes,
+               digest.data()) == 1;
+}
 
 struct Algorithm {
     ByteView name;
     bool (*digest)(ByteView salt, ByteView password, Digest& digest);
     std::size_t digest_bytes;
+    std::size_t salt_bytes = 4;
 
-    std::size_t hash_bytes() const { return kSaltBytes + digest_bytes; }
+    std::size_t hash_bytes() const { return salt_bytes + digest_bytes; }
     std::size_t encoded_bytes() const { return (hash_bytes() + 2) / 3 * 4; }
 };
+/// The rows are in the order of PasswordHashing.
 constexpr Algorithm kAlgorithms[] = {
     {"rabbit_password_hashing_sha256", sha256, 32},
     {"rabbit_password_hashing_sha512", sha512, 64},
     {"rabbit_password_hashing_md5", md5, 16},
+    {"rabbit_password_hashing_pbkdf2_sha256", pbkdf2, kPbkdf2KeyBytes, kSaltBytesMax},
 };
 
 /// Null where no algorithm makes hashes of that length.
@@ -58,19 +79,28 @@ const Algorithm* find_algorithm(ByteView hash) {
     return nullptr;
 }
 
-const unsigned char* octets(ByteView bytes) {
-    return reinterpret_cast<const unsigned char*>(bytes.data());
+const Algorithm& algorithm_for(PasswordHashing hashing) {
+    return kAlgorithms[static_cast<std::size_t>(hashing)];
 }
 
 }  // namespace
 
-Bytes hash_password(ByteView password, ByteView salt) {
-    ASSERT(salt.size() == kSaltBytes);
+Bytes new_salt(PasswordHashing hashing, Random& random) {
+    return random.bytes(algorithm_for(hashing).salt_bytes);
+}
+
+Bytes hash_password(ByteView password, ByteView salt, PasswordHashing hashing) {
+    const Algorithm& algorithm = algorithm_for(hashing);
+    ASSERT(salt.size() == algorithm.salt_bytes);
     if (password.empty()) return {};
     Digest digest{};
-    if (!kAlgorithms[0].digest(salt, password, digest)) return {};
-    const ByteView made(reinterpret_cast<const char*>(digest.data()), kAlgorithms[0].digest_bytes);
+    if (!algorithm.digest(salt, password, digest)) return {};
+    const ByteView made(reinterpret_cast<const char*>(digest.data()), algorithm.digest_bytes);
     return base64_encoded(Bytes(salt).append(made));
+}
+
+Bytes hash_password(ByteView password, Random& random, PasswordHashing hashing) {
+    return hash_password(password, new_salt(hashing, random), hashing);
 }
 
 bool verify_password(ByteView password, ByteView hash) {
@@ -82,21 +112,24 @@ bool verify_password(ByteView password, ByteView hash) {
         hash = nobody;
         algorithm = &kAlgorithms[0];
     }
-    unsigned char decoded[(kSaltBytes + EVP_MAX_MD_SIZE + 2) / 3 * 3] = {};
+    unsigned char decoded[(kSaltBytesMax + EVP_MAX_MD_SIZE + 2) / 3 * 3] = {};
     if (EVP_DecodeBlock(decoded, octets(hash), static_cast<int>(hash.size())) < 0) possible = false;
-    const ByteView salt(reinterpret_cast<const char*>(decoded), kSaltBytes);
+    const ByteView salt(reinterpret_cast<const char*>(decoded), algorithm->salt_bytes);
     Digest expected{};
     // Nobody gets in with a hash that the system forbids.
     const bool equal =
         algorithm->digest(salt, password, expected) &&
-        CRYPTO_memcmp(expected.data(), decoded + kSaltBytes, algorithm->digest_bytes) == 0;
+        CRYPTO_memcmp(expected.data(), decoded + salt.size(), algorithm->digest_bytes) == 0;
     return possible && equal;
 }
 
-ByteView hashing_algorithm(ByteView hash) {
+PasswordHashing hashing_of(ByteView hash) {
     const Algorithm* const algorithm = find_algorithm(hash);
-    return algorithm ? algorithm->name : kAlgorithms[0].name;
+    return algorithm ? static_cast<PasswordHashing>(algorithm - std::begin(kAlgorithms))
+                     : PasswordHashing::sha256;
 }
+
+ByteView hashing_algorithm(ByteView hash) { return algorithm_for(hashing_of(hash)).name; }
 
 bool is_password_hash(ByteView hash, ByteView algorithm) {
     const Algorithm* const found = find_algorithm(hash);

@@ -1,21 +1,38 @@
-// Passwords at rest, in RabbitMQ's form: base64(salt + digest(salt + password)), the salt being 4 octets. The digest is SHA-256;
-// hashes of SHA-512 and MD5, which RabbitMQ may have made, are known by their length.
+// Stored passwords have RabbitMQ's form, base64(salt + digest). The length of a hash tells which
+// algorithm has made it:
+//
+//   SHA-256, SHA-512, MD5   4 bytes of salt, and the digest of salt + password
+//   PBKDF2-HMAC-SHA256      16 bytes of salt, and a key of 32 bytes after 600,000 rounds
 #pragma once
 
+#include "broker/config/core_rules.h"
 #include "protocol/base/bytes.h"
+#include "protocol/base/random.h"
 
 namespace lvt::broker {
 
-/// `salt`: 4 octets. An empty password makes the empty hash, with which nobody logs in.
-Bytes hash_password(ByteView password, ByteView salt);
+Bytes new_salt(PasswordHashing hashing, Random& random);
+/// Requires a salt of the algorithm's size. An empty password gives the empty hash, with which no
+/// client can log in.
+Bytes hash_password(
+    ByteView password, ByteView salt, PasswordHashing hashing = PasswordHashing::sha256);
+/// Does the same with a new salt.
+Bytes hash_password(ByteView password, Random& random, PasswordHashing hashing);
 
-/// Never true for an empty password, whatever the hash. Takes as long for every hash, be it right, wrong, malformed (false) or empty (false):
-/// give the empty one for a user who is not there.
+/// Returns false for an empty password, and for a hash that is malformed or empty. Those take as
+/// long as SHA-256, so pass the empty hash for a user who does not exist.
 bool verify_password(ByteView password, ByteView hash);
 
-/// RabbitMQ's name of the algorithm: "rabbit_password_hashing_sha256", ..._sha512 or ..._md5.
+/// Returns true if the algorithm takes a large part of a second, which is too long for the core's
+/// thread.
+constexpr bool is_slow(PasswordHashing hashing) {
+    return hashing == PasswordHashing::pbkdf2_sha256;
+}
+/// Returns sha256 for a string that is no hash.
+PasswordHashing hashing_of(ByteView hash);
+/// Returns RabbitMQ's name for that algorithm, such as "rabbit_password_hashing_sha256".
 ByteView hashing_algorithm(ByteView hash);
-/// Is it a hash of that algorithm? An empty name stands for any of them.
+/// Returns whether it is a hash of the algorithm with that name. An empty name stands for any.
 bool is_password_hash(ByteView hash, ByteView algorithm);
 
 }  // namespace lvt::broker

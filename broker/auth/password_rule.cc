@@ -4,8 +4,9 @@
 
 namespace lvt::broker {
 
-Result<PasswordRule> PasswordRule::make(const PasswordDemand& demand) {
+Result<PasswordRule> PasswordRule::make(const PasswordDemand& demand, PasswordHashing hashing) {
     PasswordRule rule;
+    rule.hashing_ = hashing;
     rule.bytes_min_ = demand.bytes_min;
     if (demand.pattern.empty()) return rule;
     Result<Regex> pattern = Regex::parse(demand.pattern);

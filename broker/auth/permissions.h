@@ -13,6 +13,10 @@
 
 namespace lvt::broker {
 
+/// Returns one name of each length that begins with the prefix. They continue with a control
+/// character, which only a wildcard matches, and so they stand for all such names.
+std::vector<Bytes> sample_names(ByteView prefix);
+
 /// A regular expression, unanchored as in RabbitMQ; the empty one matches only the empty name.
 class PermissionPattern {
 public:
@@ -24,6 +28,9 @@ public:
 
     /// What takes too long to find out does not match.
     bool matches(ByteView name) const;
+    /// Returns true only if it matches every name that begins with the prefix. It may fail to prove
+    /// that for a pattern with lookaround, negated classes or other rare syntax.
+    bool matches_all_from(ByteView prefix) const;
     const Bytes& source() const { return source_; }
     std::size_t compiled_bytes() const { return regex_ ? regex_->memory_bytes() : 0; }
 

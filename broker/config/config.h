@@ -118,6 +118,9 @@ struct HttpPorts {
     std::optional<ListenAddress> tls_listener;
     /// It belongs to tls_listener.
     TlsConfig tls;
+    /// These limit the open connections of the plain port and of the TLS port.
+    CountLimit connections_max = std::nullopt;
+    CountLimit tls_connections_max = std::nullopt;
 
     bool is_served() const { return listener || tls_listener; }
 };
@@ -140,6 +143,9 @@ struct ManagementConfig : HttpPorts {
     std::vector<std::string> cors_origins;
     std::uint32_t cors_max_age_s = 1800;
     std::uint64_t body_bytes_max = 64 * 1024 * 1024;
+    /// These limit one request that gets messages from a queue.
+    CountLimit get_messages_max;
+    CountLimit get_bytes_max;
     /// Nobody logs in with a password: only the owner is let in, by the control socket.
     bool no_passwords = false;
     /// Policies of operators are changed by `leveret ctl` alone.

@@ -18,10 +18,20 @@ struct ResourceLimits {
     CountLimit connections;
     CountLimit channels;
     CountLimit consumers_per_channel;
+    CountLimit publishes_per_transaction;
+    /// The key is ProtocolTraits::family.
+    std::map<std::string, CountLimit, std::less<>> connections_of_protocol;
     // These count the objects of the whole cluster.
     CountLimit vhosts;
     CountLimit queues;
     CountLimit exchanges;
+    /// The key is the component of the parameters, such as "shovel".
+    std::map<std::string, CountLimit, std::less<>> parameters;
+    // These limit the size of a definition that is being set.
+    CountLimit policy_name_bytes;
+    CountLimit policy_definition_bytes;
+    CountLimit global_name_bytes;
+    CountLimit global_value_bytes;
     // Clients may declare new objects of these types.
     bool classic_queues = true;
     bool quorum_queues = true;
@@ -73,11 +83,16 @@ struct MessageStamps {
     bool any() const { return timestamp != Mode::off || routing_node != Mode::off; }
 };
 
+/// The order is that of the table in broker/auth/password_hash.cc.
+enum class PasswordHashing : std::uint8_t { sha256, sha512, md5, pbkdf2_sha256 };
+
 struct CoreRules {
     std::string node_name;
     ResourceLimits limits;
     VhostDefaults vhost_defaults;
     MessageStamps stamps;
+    /// New passwords are stored with this algorithm.
+    PasswordHashing password_hashing = PasswordHashing::sha256;
 };
 
 }  // namespace lvt::broker

@@ -41,13 +41,11 @@ struct LoginConfig {
     /// The backends' settings after their checks. It is null unless the loader has compiled them.
     std::shared_ptr<const CompiledLogins> compiled;
 
-    /// Returns true if LDAP decides permissions, and has no query for them.
+    /// Returns true if LDAP decides permissions, and no query says who may use a queue. The query
+    /// for topics only narrows what the other two grant.
     [[nodiscard]] bool ldap_grants_everything() const {
-        const auto has_query = [this](const std::string& kind) {
-            return settings.contains("auth_ldap.queries." + kind + "_access");
-        };
-        return ldap_authorizes() && !has_query("vhost") && !has_query("resource") &&
-               !has_query("topic");
+        return ldap_authorizes() && !settings.contains("auth_ldap.queries.vhost_access") &&
+               !settings.contains("auth_ldap.queries.resource_access");
     }
     [[nodiscard]] bool ldap_authorizes() const {
         const auto decides = [](const ChainEntry& entry) { return entry.authz == "ldap"; };

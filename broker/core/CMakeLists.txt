@@ -195,6 +195,7 @@ leveret_library(leveret_core CORE_HEADERS
         topology/definition_size.cc
         message/message_stamps.cc
         topology/delay_placement.cc
+        topology/parameter_limits.cc
         topology/policies.cc
         topology/policy.cc
         topology/queue_arguments.cc

@@ -20,7 +20,6 @@ namespace {
 
 namespace json = boost::json;
 
-constexpr std::size_t kSaltBytes = 4;
 constexpr std::string_view kLogLevels[] = {"debug", "info", "warning", "error", "critical", "none"};
 
 /// Returns a parameter's JSON as it was typed, unless it has a password. JSON may escape any
@@ -133,7 +132,7 @@ int run_hash_password(const CtlOptions& options, std::ostream& out, std::ostream
     }
     if (!options.no_banner()) out << "Will hash the provided password ...\n";
     SystemRandom random;
-    print_message(out, hash_password(password, random.bytes(kSaltBytes)), options);
+    print_message(out, hash_password(password, random, PasswordHashing::sha256), options);
     return 0;
 }
 

@@ -1,6 +1,7 @@
 #include "broker/http/connection.h"
 
 #include "protocol/base/retry_later.h"
+#include "protocol/http/forwarding.h"
 
 #include <fmt/format.h>
 #include <sys/socket.h>
@@ -44,6 +45,7 @@ void Connection::close() {
     ::shutdown(socket_.fd(), SHUT_RDWR);
     client_->detach();
     socket_.close();
+    peer_.ticket.reset();
     deadline_.reset();
     if (place_ && server_->handler) among_->erase(*place_);
     place_.reset();
@@ -176,7 +178,7 @@ bool Connection::reserve_for_chunks() {
 
 Request Connection::introduced(Request request) const {
     request.peer = peer_.name;
-    request.loopback = peer_.loopback;
+    request.loopback = peer_.loopback && !is_forwarded(request.headers, reader_->speaks_http_1_1());
     request.trusted = peer_.trusted;
     request.tls = tls_ != nullptr;
     request.client = client_;

@@ -78,7 +78,7 @@ private:
     broker::WatchedSocket socket_;
     const std::shared_ptr<ClientSocket> client_ = std::make_shared<ClientSocket>(socket_.fd());
     const std::unique_ptr<broker::TlsStream> tls_;
-    const Peer peer_;
+    Peer peer_;
     /// This is the connection's position in its list. It is empty after close().
     std::optional<Connections::List::iterator> place_;
     Connections::List* among_ = nullptr;

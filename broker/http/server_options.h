@@ -36,6 +36,8 @@ struct Peer {
     bool loopback = false;
     /// The client came through a socket that only the broker's own user can open.
     bool trusted = false;
+    /// This ticket counts the connection against the limit of its port, until it is closed.
+    std::shared_ptr<void> ticket = nullptr;
 };
 
 }  // namespace lvt::http

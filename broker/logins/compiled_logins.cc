@@ -61,7 +61,8 @@ Result<void> compile_logins(Config& config) {
     if (compiled->services.contains("ldap") && logins.ldap_grants_everything())
         return Error{
             ErrorKind::invalid,
-            "auth_backends: LDAP decides permissions, but has no query for them. Set "
+            "auth_backends: LDAP decides permissions, but has no query for them that covers "
+            "virtual hosts or queues. Set "
             "auth_ldap.queries.vhost_access, or bring along advanced.config. To give every user of "
             "the directory every permission, set auth_ldap.queries.vhost_access = {constant, "
             "true}"};

@@ -37,6 +37,7 @@ leveret_library(leveret_management COLD CORE_HEADERS
         controllers/permission_controller.cc
         views/pid_names.cc
         controllers/policy_controller.cc
+        api/policy_rights.cc
         views/queue_columns.cc
         controllers/queue_controller.cc
         api/queue_fields.cc

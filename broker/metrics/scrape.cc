@@ -123,6 +123,8 @@ public:
         }
     }
     void queue(QueueEntry& queue) {
+        const std::vector<Bytes>& wanted = scrape_.request_.queues;
+        if (!wanted.empty() && !std::ranges::contains(wanted, queue.name)) return;
         const std::string labels = label("vhost", queue.vhost->name()) + label("queue", queue.name);
         // Zeros for a queue of another node would say that it is empty and has no consumers.
         if (queue.here) add(queues_, queue, labels);

@@ -58,6 +58,8 @@ struct ScrapeRequest {
     std::vector<std::string> groups = {};
     /// detailed: of these virtual hosts' queues and exchanges; empty: all.
     std::vector<Bytes> vhosts = {};
+    /// Unless it is empty, only the queues with these names are shown.
+    std::vector<Bytes> queues = {};
 };
 
 /// Counters of hand-outs can go back by what is taken back unsent; what was told to Prometheus does not.

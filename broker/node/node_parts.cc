@@ -100,7 +100,8 @@ Error short_copy_error(
 
 Result<void> NodeParts::make_core(std::size_t lanes) {
     LVT_TRY(check_data_directory(config.data_dir));
-    LVT_TRY_ASSIGN(passwords, PasswordRule::make(config.password_demand));
+    LVT_TRY_ASSIGN(
+        passwords, PasswordRule::make(config.password_demand, config.rules.password_hashing));
     if (const std::string fault = passwords.fault_of(config.default_user.password); !fault.empty())
         log.log(
             LogLevel::warning,

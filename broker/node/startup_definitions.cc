@@ -52,7 +52,7 @@ void settle_default_user(
         auto* const put = std::get_if<PutUser>(&command);
         if (!put || put->name != user.name || verify_password(user.password, put->password_hash))
             continue;
-        put->password_hash = hash_password(user.password, random.bytes(4));
+        put->password_hash = hash_password(user.password, random, config.rules.password_hashing);
         definitions.ignored.push_back(
             fmt::format("user '{}' keeps the password of default_pass", user.name));
     }
@@ -85,6 +85,9 @@ Result<std::deque<DefinitionFile>> read_startup_definitions(
             return Error{
                 ErrorKind::invalid,
                 fmt::format("{}: {}", file.string(), definitions.error().message)};
+        for (const auto& [index, password] : definitions->unhashed)
+            std::get<PutUser>(definitions->commands[index]).password_hash =
+                hash_password(password, random, passwords.hashing());
         settle_default_user(config, topology, random, *definitions);
         for (const std::string& line : definitions->ignored)
             log.log(LogLevel::warning, "{}: {}", file.string(), line);

@@ -87,8 +87,22 @@ void HttpService::start_thread(const char* name) {
 void HttpService::adopt(Arrival arrival) {
     const SocketEnd& remote = arrival.remote;
     const std::string peer = host_and_port(remote.address, remote.port);
+    const HttpPorts& ports = ports_.addresses;
+    const CountLimit& limit = arrival.tls ? ports.tls_connections_max : ports.connections_max;
+    const std::shared_ptr<void>& ticket = arrival.tls ? tls_ticket_ : plain_ticket_;
+    if (limit && std::cmp_greater(ticket.use_count(), *limit)) {
+        return refusals_.write(
+            LogLevel::warning,
+            fmt::format(
+                "the connection from {} is closed: {}.{}.max_connections ({}) is reached",
+                peer,
+                ports_.keys,
+                arrival.tls ? "ssl" : "tcp",
+                *limit),
+            parts_.clock.now().monotonic);
+    }
     servers_.front()->adopt(
-        std::move(arrival.socket), {peer, remote.loopback, false}, std::move(arrival.tls));
+        std::move(arrival.socket), {peer, remote.loopback, false, ticket}, std::move(arrival.tls));
 }
 
 Result<void> HttpService::open() {

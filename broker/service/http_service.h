@@ -3,6 +3,7 @@
 #pragma once
 
 #include "broker/http/server.h"
+#include "broker/net/io/log_limit.h"
 #include "broker/service/service.h"
 
 #include <mutex>
@@ -71,6 +72,10 @@ private:
     std::shared_ptr<TlsContext> tls_;
     /// Limits the concurrent handshakes from one source address.
     AdmissionControl admission_;
+    /// Each open connection of the plain port, or of the TLS port, holds a copy of one of these.
+    const std::shared_ptr<void> plain_ticket_ = std::make_shared<bool>();
+    const std::shared_ptr<void> tls_ticket_ = std::make_shared<bool>();
+    LogLimit refusals_{parts_.log};
     std::vector<std::unique_ptr<http::Server>> servers_;
     /// It is null before start_thread(), and without TLS.
     std::unique_ptr<HandshakeThread> handshakes_;

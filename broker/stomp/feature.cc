@@ -20,6 +20,14 @@ Expected take_frame_type(const std::string& value, bool& is_binary) {
     return expected;
 }
 
+Expected take_prefetch_limit(const std::string& value, std::uint16_t& out) {
+    CountLimit limit;
+    Expected expected = take_count_limit(value, limit);
+    out =
+        static_cast<std::uint16_t>(std::min<std::uint64_t>(limit.value_or(UINT16_MAX), UINT16_MAX));
+    return expected;
+}
+
 #define TAKE(expression)                                                      \
     nullptr, [](Draft& draft, const std::string&, const std::string& value) { \
         StompConfig& s = draft.config.change<StompConfig>();                  \
@@ -33,6 +41,8 @@ const KeyRule kStompKeyRules[] = {
     {"stomp.default_topic_exchange", TAKE(take_text(value, kNameMax, s.topic_exchange))},
     {"stomp.default_nack_requeue", TAKE(parse_boolean(value, s.nack_requeues))},
     {"stomp.max_frame_size", TAKE(take_bytes(value, 1, kStompFrameBytesMax, s.frame_bytes_max))},
+    {"stomp.max_frame_size_unauthenticated", TAKE(take_size_limit(value, s.login_bytes_max))},
+    {"stomp.max_prefetch_count", TAKE(take_prefetch_limit(value, s.prefetch_max))},
     {"stomp.login_timeout", TAKE(parse_timeout(value, s.login_timeout.emplace()))},
     {"stomp.implicit_connect", TAKE(parse_boolean(value, s.connects_implicitly))},
     {"stomp.ssl_cert_login", TAKE(parse_boolean(value, s.certificate_login))},
@@ -54,6 +64,7 @@ Result<std::vector<Setting>> stomp_defaults(const Config& config) {
         row("default_topic_exchange", s.topic_exchange),
         row("default_nack_requeue", s.nack_requeues),
         row("max_frame_size", s.frame_bytes_max),
+        row("max_prefetch_count", s.prefetch_max),
         row("implicit_connect", s.connects_implicitly),
         row("ssl_cert_login", s.certificate_login),
         row("hide_server_info", s.hides_server)};

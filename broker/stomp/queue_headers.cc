@@ -21,6 +21,7 @@ constexpr ShortView kNumberArguments[] = {
     "x-max-priority",
     "x-message-ttl",
     "x-stream-filter-size-bytes",
+    "x-stream-initial-offset",
     "x-stream-max-segment-size-bytes"};
 constexpr ShortView kStringArguments[] = {
     "x-dead-letter-exchange", "x-dead-letter-routing-key", "x-max-age", "x-queue-type"};
@@ -73,7 +74,7 @@ Checked<Bytes> subscription_queue(const Frame& frame, ByteView key, Random& rand
             return unusable_header("x-queue-name", "UTF-8 of 1 to 255 bytes");
         return Bytes(*name);
     }
-    const Bytes prefix(kSubscriptionPrefix);
+    const Bytes prefix = "stomp-subscription-";
     if (!asks_for_durability(frame)) return prefix + random.name();
     Bytes pair = "\x83\x68\x02";  // These bytes start a tuple of two terms.
     append_term(pair, key);

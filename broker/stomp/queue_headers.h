@@ -7,8 +7,6 @@
 
 namespace lvt::broker::stomp {
 
-inline constexpr ByteView kSubscriptionPrefix = "stomp-subscription-";
-
 /// Returns whether a SUBSCRIBE or UNSUBSCRIBE says that its subscription is durable.
 [[nodiscard]] bool asks_for_durability(const Frame& frame);
 

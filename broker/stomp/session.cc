@@ -43,7 +43,11 @@ void Session::take_input(ByteView input) {
 
 FrameDecoder::Rules Session::decoder_rules() const {
     const SessionOptions& options = context_.options;
-    if (state_ == State::connecting) return {options.initial_frame_max, options.initial_frame_max};
+    if (state_ == State::connecting) {
+        const std::size_t most =
+            context_.config.login_bytes_max.value_or(options.initial_frame_max);
+        return {most, most};
+    }
     return {
         kHeadBytesMax,
         std::min(context_.config.frame_bytes_max, options.max_message_size),
@@ -175,10 +179,11 @@ void Session::apply(const SessionFailed& failed) {
     if (state_ != State::logging_in) return close_with(ChannelId(0), *failed.error);
     context_.report_error(ChannelId(0), *failed.error);
     const bool may_pass = failed.error->code == amqp::ReplyCode::connection_forced;
+    const Bytes& reason = failed.error->text;
+    if (may_pass) return refuse_login(Bytes(kLoginUnavailable), reason);
+    const bool is_at_limit = reason.ends_with(") is reached");
     refuse_login(
-        may_pass ? Bytes(kLoginUnavailable)
-                 : fmt::format("Virtual host '{}' access denied", vhost_),
-        failed.error->text);
+        is_at_limit ? reason : fmt::format("Virtual host '{}' access denied", vhost_), reason);
 }
 
 void Session::apply(const SessionClosed& closed) {
@@ -331,7 +336,7 @@ Done Session::connect(const Frame& frame) {
     heartbeats_.receive = *receive;
     LoginRequest login = credentials_of(frame);
     login.protocol = kWebProtocols.at(*minor).substr(context_.peer.is_websocket ? 0 : 4);
-    login.traits = {.family = "stomp", .subscription_prefix = kSubscriptionPrefix};
+    login.traits = {.family = "stomp"};
     vhost_ = connect_header(frame, "host").value_or(context_.config.default_vhost);
     context_.log_in(std::move(login));
     state_ = State::logging_in;

@@ -19,6 +19,10 @@ struct StompConfig {
     bool nack_requeues = true;
     /// This limits a body. max_message_size does too.
     std::uint64_t frame_bytes_max = std::uint64_t{4} * 1024 * 1024;
+    /// This limits a frame before the login. If it is empty, initial_frame_max applies.
+    std::optional<std::uint64_t> login_bytes_max;
+    /// A SUBSCRIBE may not ask for a higher prefetch-count.
+    std::uint16_t prefetch_max = UINT16_MAX;
     /// If it is empty, handshake_timeout applies. 0 means that there is no limit.
     std::optional<Milliseconds> login_timeout;
     /// A first frame other than CONNECT logs in as the default user.

@@ -73,7 +73,8 @@ Done Subscriptions::subscribe(const Frame& frame) {
         subscription.mode = mode == "client" ? AckMode::cumulative : AckMode::individual;
     const auto prefetch =
         parse_number<std::uint16_t>(trimmed(frame.find("prefetch-count").value_or("0")));
-    if (!prefetch) return unusable_header("prefetch-count", "a number from 0 to 65535");
+    if (const std::uint16_t most = context_.config.prefetch_max; !prefetch || *prefetch > most)
+        return unusable_header("prefetch-count", fmt::format("a number from 0 to {}", most));
     Checked<amqp::Table> arguments = consumer_arguments(frame);
     if (arguments.has_error()) return arguments.error();
     const Checked<amqp::QueueDeclare> declare = subscribed_queue(frame, *destination);
@@ -97,7 +98,10 @@ Done Subscriptions::subscribe(const Frame& frame) {
     amqp::BasicConsume method;
     method.queue = queue;
     method.arguments = std::move(*arguments);
-    consume(std::move(subscription), std::move(method));
+    consume(
+        std::move(subscription),
+        std::move(method),
+        binds ? std::make_shared<const amqp::QueueBind>(bind) : nullptr);
     if (binds && declare->auto_delete) context_.request(bind);
     context_.add_receipt(frame);
     return {};
@@ -147,7 +151,9 @@ ConsumerSlot Subscriptions::take_free_slot() {
     return slot;
 }
 
-void Subscriptions::consume(Subscription subscription, amqp::BasicConsume method) {
+void Subscriptions::consume(
+    Subscription subscription, amqp::BasicConsume method,
+    std::shared_ptr<const amqp::QueueBind> binding) {
     const ConsumerSlot slot = take_free_slot();
     method.consumer_tag = subscription.tag;
     method.no_ack = subscription.mode == AckMode::automatic;
@@ -155,7 +161,13 @@ void Subscriptions::consume(Subscription subscription, amqp::BasicConsume method
     subscriptions_[slot - 1] = std::make_unique<Subscription>(std::move(subscription));
     context_.receipts.on_request();
     awaited_slots_.push_back(slot);
-    context_.core.consume(kChannel, slot, std::move(method));
+    context_.core.submit(
+        Consume{
+            context_.core.id(),
+            kChannel,
+            slot,
+            std::make_unique<amqp::BasicConsume>(std::move(method)),
+            std::move(binding)});
 }
 
 Done Subscriptions::unsubscribe(const Frame& frame) {

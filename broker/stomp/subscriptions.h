@@ -65,7 +65,10 @@ private:
         const Frame& frame, const Destination& destination);
     Done check_new_consumer(const Bytes& tag) const;
     ConsumerSlot take_free_slot();
-    void consume(Subscription subscription, amqp::BasicConsume method);
+    /// See Consume::subscription for `binding`.
+    void consume(
+        Subscription subscription, amqp::BasicConsume method,
+        std::shared_ptr<const amqp::QueueBind> binding = nullptr);
     void cancel(ConsumerSlot slot);
     void on_cancelled(ConsumerSlot slot);
     void requeue_unacked(Subscription& subscription);

@@ -165,10 +165,11 @@ private:
         // The parts keep their time, so the upgrade and the login share one timeout.
         SessionParts& parts = handshake_->parts;
         parts.peer.is_websocket = true;
-        if (answer.is_from_remote_page && std::exchange(parts.peer.loopback, false))
+        if (answer.is_remote && std::exchange(parts.peer.loopback, false))
             parts.log.log(
                 LogLevel::info,
-                "connection {}: it counts as remote, because its Origin is not this host",
+                "connection {}: it counts as remote, because a proxy has forwarded it or its "
+                "Origin is not this host",
                 parts.peer.address);
         parts.peer.authorization = std::move(answer.authorization);
         inner_ = endpoint_->make_inner(std::move(parts));

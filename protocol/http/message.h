@@ -25,7 +25,7 @@ struct Request {
     std::string body;
     /// "127.0.0.1:53211".
     std::string peer;
-    /// From the machine itself.
+    /// It comes from this machine, and no proxy has forwarded it.
     bool loopback = false;
     /// It came in by a way that is open to the broker's own user alone: nobody has to log in.
     bool trusted = false;

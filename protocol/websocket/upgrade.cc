@@ -2,6 +2,7 @@
 
 #include "protocol/base/base64.h"
 #include "protocol/base/text.h"
+#include "protocol/http/forwarding.h"
 
 #include <boost/beast/http/empty_body.hpp>
 #include <boost/beast/http/parser.hpp>
@@ -80,7 +81,10 @@ Upgrade answer_request(const Request& request, const WebSocketOptions& options) 
         accept,
         has_subprotocol ? fmt::format("Sec-WebSocket-Protocol: {}\r\n", *chosen) : "");
     const bool is_remote =
-        request.count(field::origin) > 0 && !is_local_origin(request[field::origin]);
+        (request.count(field::origin) > 0 && !is_local_origin(request[field::origin])) ||
+        std::any_of(request.begin(), request.end(), [](const auto& header) {
+            return http::is_header_of_proxy(header.name_string());
+        });
     return {{}, std::move(response), Bytes(request[field::authorization]), is_remote};
 }
 

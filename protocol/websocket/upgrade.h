@@ -11,8 +11,9 @@ struct Upgrade {
     Bytes response;
     /// This is the value of the Authorization header.
     Bytes authorization = {};
-    /// A browser connects for a page that does not come from its own host.
-    bool is_from_remote_page = false;
+    /// A proxy has forwarded the request, or a browser connects for a page that does not come from
+    /// its own host.
+    bool is_remote = false;
 };
 
 /// `head` is the request up to and including its empty line. Extensions are declined.

@@ -8,6 +8,7 @@ CONFIGURE = ("", ".*", ".*")
 WRITE = (".*", "", ".*")
 READ = (".*", ".*", "")
 NONE = ("", "", "")
+PASSIVE = "Leveret checks the permissions of a passive declare, as RabbitMQ does since 4.2.6"
 
 
 class Limited:
@@ -139,13 +140,13 @@ def without_read(t):
     _everything(t, READ)
 
 
-@case("1.4/permissions")
+@case("1.4/permissions", differs=PASSIVE)
 def without_any_right(t):
     """Every operation of a client that has been let into the virtual host and no further."""
     _everything(t, NONE)
 
 
-@case("1.4/permissions", "1.2/exclusive")
+@case("1.4/permissions", "1.2/exclusive", differs=PASSIVE)
 def rights_before_locks(t):
     """A queue that another connection has for itself: the rights are looked at before the lock, or behind it."""
     for permissions in (NONE, (".*", ".*", ".*")):

@@ -94,7 +94,8 @@ def stream_invalid_numbers(t):
                   {"x-queue-leader-locator": "zzz"})
 
 
-@case(ROW, "1.2/inequivalent")
+@case(ROW, "1.2/inequivalent",
+      differs="Leveret compares x-max-age as a duration, as RabbitMQ does since 4.3.6")
 def stream_redeclare(t):
     """A second declare repeats the type, age, length and sizes, except the filter's."""
     first = {**STREAM, "x-max-age": "1h", "x-max-length-bytes": 9000, "x-initial-cluster-size": 1,

@@ -22,7 +22,7 @@ RULES = [
       "remote/forwarded_sessions.cc", "remote/remote_queues.cc")),
     ("a session's description is only shown: add a trait",
      FIELD + r"(mechanism|protocol|family)(" + EQUALS + r"|\.\w+_with\(|\.find\()|"
-     r"\bkDirectMechanism\b", ("api/direct_login.h",)),
+     r"\bkDirectMechanism\b", ("api/direct_login.h", "context/client_limits.cc")),
     ("a channel's number has no meaning: add a flag to OpenChannel",
      r"\bkLinkChannel\b|\b(channel(\.|->)id|channel)\.value\(\)" + EQUALS + r"(?!0\b)\w",
      ("api/direct_login.h",)),

@@ -14,17 +14,18 @@ namespace {
 
 using Require = ChangeDefinitions::Require;
 
-/// Changes the fields of `user` that the request has, and stores it.
-void store_user(const CallPtr& call, PutUser user, Require require) {
+/// Changes the fields of the user that the request has. `hash` is that of the request's password.
+void store_user(const CallPtr& call, Require require, const std::optional<Bytes>& hash) {
+    PutUser user{call->names[0], {}, {}};
+    if (require == Require::present) {
+        const User* const known = call->topology().find_user(user.name);
+        if (!known) return call->not_found();
+        user = {known->name, known->password_hash, known->tags};
+    }
     json::array warnings;
     if (const json::value* const tags = call->body.if_contains("tags"))
         user.tags = parse_tags(*tags);
-    if (const auto password = call->text_field("password")) {
-        const auto hash =
-            hash_new_password(*password, call->api.options.passwords, call->api.random);
-        if (hash.has_error()) return call->unavailable(hash.error().message);
-        user.password_hash = *hash;
-    } else if (const auto hash = call->text_field("password_hash")) {
+    if (hash) {
         // As rabbitmqctl does, this accepts any text as a hash. No password matches such a text.
         const bool is_hash = is_storable_hash(*hash, {});
         user.password_hash = is_hash ? *hash : Bytes();
@@ -35,14 +36,13 @@ void store_user(const CallPtr& call, PutUser user, Require require) {
         [call, warnings](const AdminReply&) { call->value(json::object{{"warnings", warnings}}); });
 }
 
-void create_user(const CallPtr& call) {
-    store_user(call, {call->names[0], {}, {}}, Require::absent);
-}
-
-void change_user(const CallPtr& call) {
-    const User* const user = call->topology().find_user(call->names[0]);
-    if (!user) return call->not_found();
-    store_user(call, {user->name, user->password_hash, user->tags}, Require::present);
+template <Require kRequire>
+void hash_and_store_user(const CallPtr& call) {
+    const auto password = call->text_field("password");
+    if (!password) return store_user(call, kRequire, call->text_field("password_hash"));
+    if (const std::string fault = call->api.options.passwords.fault_of(*password); !fault.empty())
+        return call->unavailable(fault);
+    call->hash(*password, [call](const Bytes& hash) { store_user(call, kRequire, hash); });
 }
 
 /// Sets all limits of the request or none of them. The user keeps the others.
@@ -71,8 +71,8 @@ void try_login(const CallPtr& call) {
 }
 
 constexpr Endpoint kAccessRoutes[] = {
-    {Verb::post, "/ctl/users/{user}", Access::socket, create_user},
-    {Verb::put, "/ctl/users/{user}", Access::socket, change_user},
+    {Verb::post, "/ctl/users/{user}", Access::socket, hash_and_store_user<Require::absent>},
+    {Verb::put, "/ctl/users/{user}", Access::socket, hash_and_store_user<Require::present>},
     {Verb::put, "/ctl/users/{user}/limits", Access::socket, add_user_limits},
     {Verb::del, "/ctl/users/{user}/limits", Access::socket, clear_user_limits},
     {Verb::post, "/ctl/users/{user}/login", Access::socket, try_login},

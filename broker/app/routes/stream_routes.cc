@@ -32,8 +32,11 @@ json::array own_status(const CallPtr& call) {
     const std::vector<ShardStatus> shards = call->api.core.shard_status();
     const auto shard = std::ranges::find(shards, entry->home, &ShardStatus::shard);
     const StreamRecord* const kept = queue ? &queue->stream->record() : record->stream();
+    const auto offset_of = [entry](storage::Seq seq) {
+        return static_cast<std::int64_t>(entry->settings.initial_offset.value_or(0) + seq - 1);
+    };
     // RabbitMQ shows the offset of the last message, which is -1 for an empty stream.
-    const auto last_before = [](storage::Seq end) { return static_cast<std::int64_t>(end) - 2; };
+    const auto last_before = [&](storage::Seq end) { return offset_of(end) - 1; };
     json::array rows;
     rows.push_back(
         json::object{
@@ -42,7 +45,7 @@ json::array own_status(const CallPtr& call) {
             {"epoch", shard == shards.end() ? 1 : shard->term.value()},
             {"offset", last_before(queue ? queue->stream->end() : record->next_seq())},
             {"committed_offset", last_before(queue ? queue->committed_end() : record->next_seq())},
-            {"first_offset", (queue ? queue->stream->first() : record->settled().floor()) - 1},
+            {"first_offset", offset_of(queue ? queue->stream->first() : record->settled().floor())},
             {"readers", queue ? queue->consumers.size() : 0},
             {"segments", kept ? kept->segments().size() : 0}});
     return rows;

@@ -43,6 +43,8 @@ ApiOptions api_options(const Config& config, const PasswordRule& passwords) {
     options.max_message_size = config.max_message_size;
     options.target_cluster_size = config.target_cluster_size;
     options.connections_max = config.rules.limits.connections;
+    options.get_messages_max = config.management.get_messages_max;
+    options.get_bytes_max = config.management.get_bytes_max;
     return options;
 }
 

@@ -143,6 +143,7 @@ private:
             const http::Query query(target);
             request.groups = query.all("family");
             request.vhosts = query.all("vhost");
+            request.queues = query.all("queue");
         } else {
             return std::nullopt;
         }

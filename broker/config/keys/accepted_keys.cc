@@ -22,7 +22,6 @@ constexpr std::string_view kOutputs = "logs go to the console and to a file";
 constexpr std::string_view kFormat = "the log's format is fixed";
 constexpr std::string_view kRotation = "files are opened again on SIGHUP: let logrotate turn them";
 constexpr std::string_view kCategory = "only connections have a level of their own";
-constexpr std::string_view kPasswords = "passwords are kept as salted SHA-256";
 constexpr std::string_view kTlsAlways = "TLS 1.2 and 1.3 are offered without this feature";
 constexpr std::string_view kAmqp10 = "no listener speaks AMQP 1.0 or the stream protocol";
 constexpr std::string_view kLinks = "shovels and federation links are set up by their parameters";
@@ -31,13 +30,13 @@ constexpr std::string_view kReplicas = "a queue has three replicas, and lost one
 constexpr std::string_view kPartitions =
     "a minority never accepts writes, so there is no strategy to choose";
 
-constexpr std::string_view kLimits = "only the limits of the reference of keys apply";
 constexpr std::string_view kDeprecated =
     "Leveret does not have this feature, or cannot turn it off";
 constexpr std::string_view kSessions = "the server keeps no sessions: every request logs in";
 constexpr std::string_view kOldLogin = "the web page logs in by management.oauth_*";
 constexpr std::string_view kBackends = "login backends have their own pools, cache and log";
 constexpr std::string_view kProtocolTuning = "the protocol has its own buffers, store and timeouts";
+constexpr std::string_view kClientIds = "no client ID is taken from an alternative name";
 constexpr std::string_view kTlsClient = "the broker's TLS clients choose this themselves";
 
 constexpr UnsupportedKey kIdle[] = {
@@ -56,10 +55,10 @@ constexpr UnsupportedKey kIdle[] = {
     {"distribution.listener.port_range.min", kErlang},
     {"distribution.listener.port_range.max", kErlang},
     {"reverse_dns_lookups", "names of peers are not looked up"},
-    {"password_hashing_module", kPasswords},
-    {"runtime_parameters.limits.*", "the number of shovels and upstreams has no limit"},
+    {"listeners.startup_delay", "the ports accept clients only once the node has started"},
     {"session_max_per_connection", kAmqp10},
     {"link_max_per_session", kAmqp10},
+    {"sole_connection.*", kAmqp10},
     {"stream.*", kAmqp10},
     {"amqp1_0.*", kAmqp10},
     {"ssl_options", "set the options one by one"},
@@ -105,7 +104,7 @@ constexpr UnsupportedKey kIdle[] = {
     {"management.listener.server.*", kTimes},
     {"management.listener.ssl_opts", "management.listener.ssl is not true"},
     {"management.stats_event_max_backlog", kStatistics},
-    {"management.polling_consumer.*", kLimits},
+    {"management.http.hide_allow_header", "no response has the header Allow"},
     {"management.credential_encryption_secret", kSessions},
     {"management.enable_uaa", kOldLogin},
     {"management.uaa_client_id", kOldLogin},
@@ -156,6 +155,7 @@ constexpr UnsupportedKey kIdle[] = {
     {"deprecated_features.permit.management_metrics_collection", kDeprecated},
     {"deprecated_features.permit.ram_node_type", kDeprecated},
     {"event_exchange.protocol", "events are AMQP 0-9-1 messages"},
+    {"event_exchange.runtime_parameters.include_value", "no event has a parameter's value"},
     {"feature_flags.*", "every feature is on"},
     {"motd_file", "there is no banner"},
     {"default_policies.operator.$.classic_queues.queue_version", kStore},
@@ -166,6 +166,7 @@ constexpr UnsupportedKey kIdle[] = {
     {"cluster_keepalive_interval", "nodes check each other at a fixed interval"},
     {"metadata_store.*", kStore},
     {"consumer_disconnected_timeout", "consumers of a lost node are cancelled at once"},
+    {"consumer_timeout_response", "a consumer timeout always closes the channel"},
     {"channel_interceptor.*", "nothing is intercepted"},
     {"http_dispatch.access_log_dir", kOutputs},
     {"amqp_client.ssl_options", "set the options one by one"},
@@ -250,6 +251,8 @@ constexpr UnsupportedKey kIdleOfProtocols[] = {
     {"{}.trailing_lf", kProtocolTuning},
     {"{}.retained_message_store", kProtocolTuning},
     {"{}.retained_message_store.*", kProtocolTuning},
+    {"{}.ssl_cert_login_san_index", kClientIds},
+    {"{}.ssl_cert_login_san_type", kClientIds},
     {"{}.retained_message_store_dets_sync_interval", kProtocolTuning},
     {"{}.qos0_registry", kProtocolTuning},
     {"{}.qos0_relay_mailbox_hard_limit", kProtocolTuning},
@@ -280,7 +283,7 @@ constexpr UnsupportedKey kRefused[] = {
     {"prevent_startup_if_node_was_reset", kRemoveOnly, "false"},
     {"auth_http.authorization_failure_disclosure", kRemoveOnly, "false"},
     {"auth_ldap.anon_auth", "remove it, and set auth_ldap.other_bind = anon", "false"},
-    {"auth_oauth2.require_exp", kRemoveOnly, "false"},
+    {"auth_ldap.servers", "set auth_ldap.servers.N instead", "none"},
     {"auth_oauth2.scope_pattern_syntax", kRemoveOnly, "wildcard"},
     {"management.oauth_initiated_logon_type", kRemoveOnly, "sp_initiated"},
     {"management.oauth_response_type", kRemoveOnly, "code"},
@@ -288,8 +291,8 @@ constexpr UnsupportedKey kRefused[] = {
     {"management.listeners.*", "set management.tcp.port or management.ssl.port instead"},
     {"management.cors.allow_origins", "set management.cors.allow_origins.N instead", "none"},
     {"management.definitions.require_json_extension", kRemoveOnly, "false"},
-    {"management.headers.referrer_policy", kInProxy},
-    {"management.http.hide_allow_header", kInProxy, "false"},
+    {"prometheus.listeners.*", "set prometheus.tcp.port or prometheus.ssl.port instead"},
+    {"message_interceptors.outgoing.timestamp.enabled", kRemoveOnly, "false"},
 };
 
 constexpr UnsupportedKey kRefusedOfTls[] = {
@@ -302,25 +305,25 @@ constexpr UnsupportedKey kRefusedOfTls[] = {
 };
 
 constexpr UnsupportedKey kRefusedOfTlsServers[] = {
+    {"{}.supported_groups.*", kRemoveOnly},
     {"{}.crl_cache", kRevocations},
     {"{}.crl_sources.*", kRevocations},
 };
 
 constexpr UnsupportedKey kRefusedOfTlsClients[] = {{"{}.crl_check", kRemoveOnly, "false"}};
 
-constexpr UnsupportedKey kRefusedOfHttp[] = {{"{}.max_connections", kRemoveOnly, "infinity"}};
-
 constexpr UnsupportedKey kRefusedOfProtocols[] = {
     {"{}.allow_origins", kInProxy, "none"},
     {"{}.allow_origins.*", kInProxy},
     {"{}.hsts.policy", kInProxy},
-    {"{}.max_connections", kRemoveOnly, "infinity"},
-    {"{}.max_frame_size_unauthenticated", kRemoveOnly, "infinity"},
-    {"{}.max_prefetch_count", kRemoveOnly, "infinity"},
     {"{}.max_subscriptions_per_session", kRemoveOnly, "infinity"},
     {"{}.max_topic_filter_levels", kRemoveOnly, "infinity"},
     {"{}.max_topic_filters_per_packet", kRemoveOnly, "infinity"},
     {"{}.max_user_properties_per_packet", kRemoveOnly, "infinity"},
+    {"{}.message_interceptors.incoming.set_client_id_annotation.enabled", kRemoveOnly, "false"},
+    {"{}.retained_message_store.max_messages", kRemoveOnly, "infinity"},
+    {"{}.retained_message_store.max_size_bytes", kRemoveOnly, "infinity"},
+    {"{}.strict_origin_validation", kInProxy, "false"},
     {"{}.tcp_listen_options.ip", "remove it, and write the listener as ADDRESS:PORT"},
     {"{}.tcp_listen_options.ifaddr", "remove it, and write the listener as ADDRESS:PORT"},
 };
@@ -374,10 +377,8 @@ private:
         add(refused, kRefusedOfTlsServers, prefix);
     }
     void add_http_server(const std::string& name) {
-        for (const char* const transport : {".tcp", ".ssl"}) {
+        for (const char* const transport : {".tcp", ".ssl"})
             add(idle, kIdleOfHttp, name + transport);
-            add(refused, kRefusedOfHttp, name + transport);
-        }
         add_tls_server(name + ".ssl");
     }
     void refuse_for_tls_client(const std::string& prefix) {

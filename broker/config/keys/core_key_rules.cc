@@ -12,15 +12,24 @@
 namespace lvt::broker {
 namespace {
 
-constexpr std::int64_t kCountMax = std::numeric_limits<std::int32_t>::max();
+Expected take_hashing(const std::string& value, PasswordHashing& out) {
+    std::size_t choice = 0;
+    Expected expected = parse_choice(
+        value,
+        {"rabbit_password_hashing_sha256",
+         "rabbit_password_hashing_sha512",
+         "rabbit_password_hashing_md5",
+         "rabbit_password_hashing_pbkdf2_sha256"},
+        choice);
+    if (expected.empty()) out = static_cast<PasswordHashing>(choice);
+    return expected;
+}
 
-Expected take_count_limit(const std::string& value, CountLimit& out) {
-    if (means_no_limit(value)) {
-        out.reset();
-        return {};
-    }
-    const Expected expected = take_integer(value, 0, kCountMax, out);
-    return expected.empty() ? expected : "infinity or " + expected;
+/// RabbitMQ's examples call the component of upstreams "federation".
+Expected take_parameter_limit(
+    const std::string& component, const std::string& value, ResourceLimits& limits) {
+    return take_count_limit(
+        value, limits.parameters[component == "federation" ? "federation-upstream" : component]);
 }
 
 /// Parses "90s" or "1h30m" into milliseconds. A number without a unit is in milliseconds.
@@ -104,15 +113,35 @@ const KeyRule kCoreKeyRules[] = {
     {"consumer_max_per_channel",
      "infinity",
      TAKE(take_count_limit(value, limits.consumers_per_channel))},
+    {"channel_tx_message_max",
+     "infinity",
+     TAKE(take_count_limit(value, limits.publishes_per_transaction))},
     {"vhost_max", "infinity", TAKE(take_count_limit(value, limits.vhosts))},
     {"cluster_queue_limit", "infinity", TAKE(take_count_limit(value, limits.queues))},
     {"cluster_exchange_limit", "infinity", TAKE(take_count_limit(value, limits.exchanges))},
+    {"runtime_parameters.limits.$", nullptr, TAKE(take_parameter_limit(name, value, limits))},
+    {"runtime_parameters.global.max_name_length",
+     "infinity",
+     TAKE(take_count_limit(value, limits.global_name_bytes))},
+    {"runtime_parameters.global.max_value_size",
+     "infinity",
+     TAKE(take_size_limit(value, limits.global_value_bytes))},
+    {"policies.max_name_length",
+     "infinity",
+     TAKE(take_count_limit(value, limits.policy_name_bytes))},
+    {"policies.max_definition_size",
+     "infinity",
+     TAKE(take_size_limit(value, limits.policy_definition_bytes))},
     {"queue_types.classic.enabled", "true", TAKE(parse_boolean(value, limits.classic_queues))},
     {"queue_types.quorum.enabled", "true", TAKE(parse_boolean(value, limits.quorum_queues))},
     {"queue_types.stream.enabled", "true", TAKE(parse_boolean(value, limits.streams))},
     {"exchange_types.local_random.enabled",
      "true",
      TAKE(parse_boolean(value, limits.local_random_exchanges))},
+
+    {"password_hashing_module",
+     "rabbit_password_hashing_sha256",
+     TAKE(take_hashing(value, draft.config.rules.password_hashing))},
 
     {"default_limits.vhosts.$.pattern",
      nullptr,

@@ -329,6 +329,7 @@ std::string canonical_key(std::string_view key) {
         {"vm_memory_high_watermark", "vm_memory_high_watermark.relative"},
         {"product.name", "server.product"},
         {"max_channels_per_connection", "channel_max"},
+        {"max_channels", "channel_max"},
         {"max_connections", "connection_max"},
         {"product.version", "server.version"},
         {"log.level", "log.default.level"},

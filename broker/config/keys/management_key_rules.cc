@@ -92,6 +92,31 @@ const KeyRule kManagementKeyRules[] = {
      [](Draft& d, const std::string&, const std::string& value) {
          return take_header(value, "x-xss-protection", d);
      }},
+    {"management.headers.referrer_policy",
+     nullptr,
+     [](Draft& d, const std::string&, const std::string& value) {
+         return take_header(value, "referrer-policy", d);
+     }},
+    {"management.polling_consumer.max_messages",
+     nullptr,
+     [](Draft& d, const std::string&, const std::string& value) {
+         return take_count_limit(value, d.config.management.get_messages_max);
+     }},
+    {"management.polling_consumer.max_payload_bytes",
+     nullptr,
+     [](Draft& d, const std::string&, const std::string& value) {
+         return take_size_limit(value, d.config.management.get_bytes_max);
+     }},
+    {"management.tcp.max_connections",
+     nullptr,
+     [](Draft& d, const std::string&, const std::string& value) {
+         return take_count_limit(value, d.config.management.connections_max);
+     }},
+    {"management.ssl.max_connections",
+     nullptr,
+     [](Draft& d, const std::string&, const std::string& value) {
+         return take_count_limit(value, d.config.management.tls_connections_max);
+     }},
     {"management.tcp.port",
      nullptr,
      [](Draft& d, const std::string&, const std::string& value) {

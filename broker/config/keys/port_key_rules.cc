@@ -37,15 +37,9 @@ Expected take_web_path(const std::string& value, std::string& path) {
     return value.starts_with('/') ? take_text(value, kPathMax, path) : "a path that starts with /";
 }
 
-Expected take_connection_limit(const std::string& value, std::optional<std::uint32_t>& limit) {
-    limit.reset();
-    if (means_no_limit(value)) return {};
-    return take_integer(value, 0, std::numeric_limits<std::int32_t>::max(), limit.emplace());
-}
-
 #define TAKE(expression)                                                                        \
     nullptr, [](Draft& d, [[maybe_unused]] const std::string& name, const std::string& value) { \
-        ProtocolDraft& p = d.protocols[d.section];                                              \
+        [[maybe_unused]] ProtocolDraft& p = d.protocols[d.section];                             \
         return expression;                                                                      \
     }
 
@@ -56,6 +50,8 @@ constexpr KeyRule kProtocolKeys[] = {
     {"{}.listeners.ssl", TAKE(take_no_listeners(value, p.ssl))},
     {"{}.listeners.ssl.$", TAKE(take_listener(name, value, p.ssl))},
     {"{}.proxy_protocol", TAKE(parse_boolean(value, p.ports.proxy_protocol))},
+    {"{}.max_connections",
+     TAKE(take_count_limit(value, d.config.rules.limits.connections_of_protocol[d.section]))},
     {"web_{}.port", TAKE(take_web_port(value, p.web_tcp))},
     {"web_{}.tcp.port", TAKE(take_web_port(value, p.web_tcp))},
     {"web_{}.tcp.ip", TAKE(take_address(value, p.web_tcp.ip))},
@@ -65,9 +61,9 @@ constexpr KeyRule kProtocolKeys[] = {
     {"web_{}.ssl.listener", TAKE(take_web_listener(value, p.web_ssl))},
     {"web_{}.ws_path", TAKE(take_web_path(value, p.ports.web_path))},
     {"web_{}.proxy_protocol", TAKE(parse_boolean(value, p.ports.web_proxy_protocol))},
-    {"web_{}.max_connections", TAKE(take_connection_limit(value, p.ports.web_connections_max))},
-    {"web_{}.tcp.max_connections", TAKE(take_connection_limit(value, p.ports.web_connections_max))},
-    {"web_{}.ssl.max_connections", TAKE(take_connection_limit(value, p.ports.web_connections_max))},
+    {"web_{}.max_connections", TAKE(take_count_limit(value, p.ports.web_connections_max))},
+    {"web_{}.tcp.max_connections", TAKE(take_count_limit(value, p.ports.web_connections_max))},
+    {"web_{}.ssl.max_connections", TAKE(take_count_limit(value, p.ports.web_connections_max))},
 };
 
 #undef TAKE

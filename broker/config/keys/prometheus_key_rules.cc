@@ -58,6 +58,16 @@ const KeyRule kPrometheusKeyRules[] = {
      [](Draft& d, const std::string&, const std::string& value) {
          return take_address(value, d.prometheus_tls_ip);
      }},
+    {"prometheus.tcp.max_connections",
+     nullptr,
+     [](Draft& d, const std::string&, const std::string& value) {
+         return take_count_limit(value, d.config.prometheus.connections_max);
+     }},
+    {"prometheus.ssl.max_connections",
+     nullptr,
+     [](Draft& d, const std::string&, const std::string& value) {
+         return take_count_limit(value, d.config.prometheus.tls_connections_max);
+     }},
     {"prometheus.path",
      nullptr,
      [](Draft& d, const std::string&, const std::string& value) {

@@ -30,6 +30,23 @@ Expected take_integer(const std::string& value, std::int64_t min, std::int64_t m
     return expected;
 }
 
+/// A limit that is turned off leaves `out` empty.
+template <class T>
+Expected take_count_limit(const std::string& value, std::optional<T>& out) {
+    out.reset();
+    if (means_no_limit(value)) return {};
+    const Expected expected =
+        take_integer(value, 0, std::numeric_limits<std::int32_t>::max(), out.emplace());
+    return expected.empty() ? expected : "infinity or " + expected;
+}
+
+/// Does the same for a size, which may have a unit.
+inline Expected take_size_limit(const std::string& value, std::optional<std::uint64_t>& out) {
+    out.reset();
+    if (means_no_limit(value)) return {};
+    return parse_byte_size(value, 1, std::uint64_t{1} << 50, out.emplace());
+}
+
 /// 0: any that is free.
 inline Expected take_port(const std::string& value, std::optional<std::uint16_t>& out) {
     std::uint16_t port = 0;

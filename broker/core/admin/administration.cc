@@ -141,7 +141,7 @@ void Administration::administer(AdminId id, ChangeDefinitions& request) {
         Bytes lack = core_.observer ? core_.observer->check_definition(command) : Bytes();
         if (!lack.empty()) return answer(id, {AdminOutcome::invalid, std::move(lack), 0});
     }
-    add_vhost_defaults(core_.topology, rules.vhost_defaults, core_.random, request.commands);
+    add_vhost_defaults(core_.topology, rules, core_.random, request.commands);
     add_deleted_access_keys(core_.topology, request.commands);
     if (request.is_import) {
         adjust_link_records(core_.topology, core_.options.node_name, true, request.commands);

@@ -11,12 +11,13 @@ namespace lvt::broker {
 
 StreamPeekJob::StreamPeekJob(
     AdminId id, storage::QueueUid queue, StreamReader& reader, PeekMessages request)
-    : QueueJob(id, queue), reader_(reader), request_(std::move(request)) {
-    constexpr storage::Seq kOffsetMax = std::numeric_limits<std::int64_t>::max();
-    cursor_.place = {std::min(request_.from, kOffsetMax) + 1, request_.from_time_ms};
-}
+    : QueueJob(id, queue), reader_(reader), request_(std::move(request)) {}
 
 bool StreamPeekJob::step(Queue& queue) {
+    constexpr std::uint64_t kOffsetMax = std::numeric_limits<std::int64_t>::max();
+    const StreamLog& log = *queue.stream;
+    if (cursor_.place.next == 0)
+        cursor_.place = {log.seq_at(std::min(request_.from, kOffsetMax)), request_.from_time_ms};
     while (!is_peek_full(request_, seen_, bytes_)) {
         QueuedMessage* const entry = reader_.find_next(queue, cursor_);
         if (!entry) {
@@ -25,13 +26,13 @@ bool StreamPeekJob::step(Queue& queue) {
         }
         ++seen_.scanned;
         bytes_ += entry->message->charge();
-        const std::uint64_t offset = entry->seq - 1;
+        const std::uint64_t offset = log.offset_of(entry->seq);
         MessagePtr message = reader_.take(queue, cursor_, *entry);
         const std::uint64_t body_bytes = message->body().size();
         if (matches_search(request_, *message))
             seen_.messages.push_back({offset, std::move(message), body_bytes});
     }
-    if (cursor_.place.next < queue.committed_end()) seen_.next = cursor_.offset();
+    if (cursor_.place.next < queue.committed_end()) seen_.next = cursor_.offset(log);
     return true;
 }
 

@@ -272,6 +272,9 @@ struct Consume {
     ChannelId channel;
     ConsumerSlot slot = 0;
     std::unique_ptr<amqp::BasicConsume> method;
+    /// If it is set, the consumer is a subscription through this binding, and ends when its user
+    /// may no longer make the binding. Only the client's node gets it.
+    std::shared_ptr<const amqp::QueueBind> subscription = nullptr;
 };
 
 /// basic.cancel. Answer: Reply(basic.cancel-ok) unless no_wait. An unknown tag (slot 0) is answered all the same.

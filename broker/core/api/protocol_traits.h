@@ -10,8 +10,6 @@ namespace lvt::broker {
 struct ProtocolTraits {
     /// Metrics and the test kit show this string literal, which has no version and no transport.
     ByteView family = {};
-    /// The session names the queues of its own subscriptions with this string literal, if any.
-    ByteView subscription_prefix = {};
 
     // Rights.
 

@@ -36,6 +36,8 @@ struct QueueSettings {
     /// Only streams have these.
     std::optional<std::uint64_t> max_age_ms;
     std::optional<std::uint64_t> segment_bytes;
+    /// This is the offset of a stream's very first message. Stored data counts from 0 anyway.
+    std::optional<std::uint64_t> initial_offset;
     Overflow overflow = Overflow::drop_head;
     std::optional<Bytes> dead_letter_exchange;
     std::optional<Bytes> dead_letter_routing_key;

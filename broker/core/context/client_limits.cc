@@ -21,11 +21,13 @@ std::uint64_t counted_channels(const SessionState& session) {
 }
 
 /// Counts the open connections and channels of this node's clients.
-LimitCounts::OfUser count_on_node(Sessions& sessions) {
+/// With a `family`, it counts only the clients of that protocol.
+LimitCounts::OfUser count_on_node(Sessions& sessions, std::optional<ByteView> family = {}) {
     LimitCounts::OfUser count;
     for (const auto& lane : sessions.all()) {
         for (const auto& session : lane) {
             if (!session || session->internal || !session->vhost || session->closing) continue;
+            if (family && session->traits.family != *family) continue;
             ++count.connections;
             count.channels += counted_channels(*session);
         }
@@ -93,13 +95,20 @@ void ClientLimits::send_counts_to_peers() {
 
 Done ClientLimits::check_connection(const SessionState& session, const VirtualHost& vhost) {
     if (session.internal) return {};
-    // The statistics give an upper bound, so the exact count is rarely needed.
-    const CountLimit of_node = core_.options.rules.limits.connections;
-    if (of_node && !session.owner && core_.stats.connections.open() >= *of_node &&
-        count_on_node(sessions_).connections >= *of_node) {
+    const auto check_node = [&](const CountLimit& limit, std::optional<ByteView> family) -> Done {
+        // The statistics give an upper bound, so the exact count is rarely needed.
+        if (!limit || session.owner || core_.stats.connections.open() < *limit ||
+            count_on_node(sessions_, family).connections < *limit)
+            return {};
         return AmqpError{
             ReplyCode::not_allowed,
-            fmt::format("connection refused: node connection limit ({}) is reached", *of_node)};
+            fmt::format("connection refused: node connection limit ({}) is reached", *limit)};
+    };
+    const ResourceLimits& limits = core_.options.rules.limits;
+    LVT_TRY(check_node(limits.connections, std::nullopt));
+    if (const auto own = limits.connections_of_protocol.find(session.traits.family);
+        own != limits.connections_of_protocol.end()) {
+        LVT_TRY(check_node(own->second, session.traits.family));
     }
     const auto of_vhost =
         find_limit(core_.topology.definitions(vhost.name()).limits, "max-connections");

@@ -98,6 +98,17 @@ Done check_right(
             backend_failure(answer))};
 }
 
+Done check_any_right(
+    const Topology& topology, const SessionState& session, ByteView kind, ByteView name) {
+    Done done;
+    // As in RabbitMQ, the error is that of the last permission.
+    for (const Right right : {Right::read, Right::write, Right::configure}) {
+        done = check_right(topology, session, right, kind, name);
+        if (done.has_value() || (session.access && session.access->lacks_answer())) break;
+    }
+    return done;
+}
+
 Done check_vhost_right(const Topology& topology, const SessionState& session, const Bytes& vhost) {
     if (session.owner) return {};
     AccessAnswer answer{topology.rights_of(session).opens(vhost)};
@@ -152,6 +163,14 @@ Done check_topic_right(
             vhost,
             session.user,
             backend_failure(answer))};
+}
+
+Done check_source_right(
+    const Topology& topology, const SessionState& session, ByteView name, ByteView key) {
+    Done read = check_right(topology, session, Right::read, "exchange", name);
+    const Exchange* const source = session.vhost->find_exchange(name);
+    if (read.has_error() || !source) return read;
+    return check_topic_right(topology, session, Right::read, *source, key);
 }
 
 }  // namespace lvt::broker

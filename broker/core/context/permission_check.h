@@ -32,6 +32,9 @@ bool has_topic_right(
 Done check_right(
     const Topology& topology, const SessionState& session, Right right, ByteView kind,
     ByteView name);
+/// Returns access_refused if the session's user has none of the three permissions.
+Done check_any_right(
+    const Topology& topology, const SessionState& session, ByteView kind, ByteView name);
 /// Returns not_allowed if the session's user has no access to the virtual host.
 Done check_vhost_right(const Topology& topology, const SessionState& session, const Bytes& vhost);
 /// Checks the permission to publish (write) or bind (read) with the routing key. It is always
@@ -39,5 +42,8 @@ Done check_vhost_right(const Topology& topology, const SessionState& session, co
 Done check_topic_right(
     const Topology& topology, const SessionState& session, Right right, const Exchange& exchange,
     ByteView key);
+/// Checks the permissions to read from the exchange with this binding key.
+Done check_source_right(
+    const Topology& topology, const SessionState& session, ByteView name, ByteView key);
 
 }  // namespace lvt::broker

@@ -163,6 +163,8 @@ struct ChannelState {
     MemoryShare memory;
     /// These count the channel's consumers by slot, also those of queues on other nodes.
     std::vector<MemoryShare> consumer_memory;
+    /// This has Consume::subscription by slot. It ends with the last slot that has had one.
+    std::vector<std::shared_ptr<const amqp::QueueBind>> subscriptions;
 
     /// Of a cluster: what of it is at other nodes; null: nothing so far.
     std::unique_ptr<RemoteChannel> remote;

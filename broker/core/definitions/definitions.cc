@@ -424,11 +424,11 @@ std::vector<MetadataCommand> Definitions::defaults() {
         DescribeVhost{o.default_vhost, "Default virtual host", {}, {}},
         PutUser{
             o.default_user,
-            hash_password(o.default_pass, core_.random.bytes(4)),
+            hash_password(o.default_pass, core_.random, o.rules.password_hashing),
             o.default_user_tags},
         PutPermissions{
             o.default_user, o.default_vhost, o.default_configure, o.default_write, o.default_read}};
-    add_vhost_defaults(core_.topology, o.rules.vhost_defaults, core_.random, commands);
+    add_vhost_defaults(core_.topology, o.rules, core_.random, commands);
     return commands;
 }
 

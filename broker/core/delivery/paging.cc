@@ -308,8 +308,8 @@ std::vector<QueuedMessage> Paging::entries_of(const Queue& queue, LoadedBatch& b
         QueuedMessage entry;
         entry.seq = stored.seq;
         entry.message = std::move(*stored.message);
-        // See StreamReader::take().
-        entry.delivered = batch.is_replay;
+        // See StreamReader::take(). The store's threads count the offsets from 0.
+        entry.delivered = batch.is_replay && queue.entry.settings.initial_offset.value_or(0) == 0;
         if (!queue.stream) restore_counts(queue, stored.header, entry);
         entries.push_back(std::move(entry));
     }

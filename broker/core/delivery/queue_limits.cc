@@ -359,6 +359,7 @@ bool QueueLimits::has_room_for(const Queue& queue, const Message& message) const
 
 void QueueLimits::arm_ack_timeout(Queue& queue) {
     if (const auto timeout = ack_timeout(queue)) arm(queue, core_.now.monotonic + *timeout);
+    if (queue.shortest_own_timeout) arm(queue, core_.now.monotonic + *queue.shortest_own_timeout);
 }
 
 void QueueLimits::arm_deduplication(Queue& queue) {
@@ -429,8 +430,8 @@ std::vector<storage::QueueUid> QueueLimits::run_timers() {
         }
         if (queue->held) release_held(*queue, queue->held, core_.wall_ms());
         if (queue->claimed) release_held(*queue, queue->claimed, core_.monotonic_ms());
-        if (const auto timeout = ack_timeout(*queue)) {
-            if (const auto next = requeue_.find_overdue(*queue, *timeout))
+        if (const auto timeout = ack_timeout(*queue); timeout || queue->shortest_own_timeout) {
+            if (const auto next = requeue_.find_overdue(*queue, timeout))
                 arm_elapsed(*queue, *next);
         }
         core_.list_to_run(*queue);

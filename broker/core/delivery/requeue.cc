@@ -232,11 +232,15 @@ void Requeue::requeue_range(
     consumers_.release(core_.all_unacked, 0);
 }
 
-std::optional<Milliseconds> Requeue::find_overdue(Queue& queue, Milliseconds timeout) {
+std::optional<Milliseconds> Requeue::find_overdue(
+    Queue& queue, std::optional<Milliseconds> queue_timeout) {
     std::optional<Milliseconds> next;
     for (Consumer* const consumer : queue.consumers.all()) {
         const Unacked* const oldest = consumer->unacked.oldest();
         if (!oldest || consumer->channel->session->traits.has_no_consumer_timeout) continue;
+        if (!consumer->own_timeout && !queue_timeout) continue;
+        const Milliseconds timeout =
+            consumer->own_timeout ? *consumer->own_timeout : *queue_timeout;
         // A message has not begun while it waits behind others in its consumer's buffer.
         const Milliseconds since = core_.options.features.timeout_counts_from_delivery
                                        ? oldest->handed_out_at

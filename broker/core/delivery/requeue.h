@@ -46,7 +46,8 @@ public:
     bool return_most(ChannelState& channel, const std::vector<SlotProgress>& progress);
     /// Notes each consumer of the queue whose oldest ack is overdue. Returns the time when the
     /// next one is due.
-    std::optional<Milliseconds> find_overdue(Queue& queue, Milliseconds timeout);
+    std::optional<Milliseconds> find_overdue(
+        Queue& queue, std::optional<Milliseconds> queue_timeout);
     /// Closes the channels of those consumers, as RabbitMQ does.
     void close_overdue_channels(Sessions& sessions);
 

@@ -101,6 +101,10 @@ void BasicMethods::perform(ChannelState& channel, Consume& command) {
     free_slot(channel, command.slot);
     if (channel.remote) channel.remote->pending_acks.forget_slot(command.slot);
     forget_ids_of_slot(channel, command.slot);
+    if (command.subscription && channel.subscriptions.size() <= command.slot)
+        channel.subscriptions.resize(command.slot + 1);
+    if (command.slot < channel.subscriptions.size())
+        channel.subscriptions[command.slot] = command.subscription;
     Done done = charge_consumer(core_.pinned, sessions_, channel, command);
     if (done.has_value()) done = consume(channel, command);
     if (done.has_error()) sessions_.fail(channel, caused_by<amqp::BasicConsume>(done.error()));
@@ -191,6 +195,12 @@ Consumer& BasicMethods::add_consumer(ChannelState& channel, Queue& queue, const 
     consumer->exclusive = method.exclusive;
     if (const auto priority = method.arguments.find("x-priority")) {
         consumer->priority = priority->integer().value_or(0);
+    }
+    consumer->own_timeout = requested_timeout(method.arguments);
+    if (consumer->own_timeout) {
+        queue.shortest_own_timeout = std::min(
+            queue.shortest_own_timeout.value_or(Milliseconds::max()), *consumer->own_timeout);
+        queue.needs_limit_checks = true;
     }
     consumer->prefetch.limit = channel.prefetch;
     if (channel.prefetch == 0 && channel.credit.limit == 0 && core_.options.slow_start_window != 0)

@@ -26,15 +26,6 @@ Done check_existing(const SessionState& session, const amqp::ExchangeDeclare& me
     return exchange ? check_equivalent(*exchange, method, session.vhost->name()) : Done();
 }
 
-/// Checks the permissions to read from the exchange with this binding key.
-Done check_source_right(
-    const Topology& topology, const SessionState& session, ByteView name, ByteView key) {
-    Done read = check_right(topology, session, Right::read, "exchange", name);
-    const Exchange* const source = session.vhost->find_exchange(name);
-    if (read.has_error() || !source) return read;
-    return check_topic_right(topology, session, Right::read, *source, key);
-}
-
 bool has_exchange_type(
     const CoreContext& core, const VirtualHost& vhost, const amqp::ExchangeDeclare& method) {
     if (!parse_exchange_type(method.type) && method.type != kDelayedMessageType) return false;
@@ -64,6 +55,7 @@ Done ExchangeMethods::run(ChannelState& channel, const amqp::ExchangeDeclare& me
     const Exchange* const exchange = vhost.find_exchange(name);
     if (method.passive) {
         if (name.empty()) return default_exchange_refused();
+        LVT_TRY(check_any_right(core_.topology, session, "exchange", name));
         if (!exchange) return not_found("exchange", name, vhost);
         const bool made_durable = exchange->durable && !exchange->predeclared;
         sessions_.reply_unchanged(channel, made_durable, method.no_wait, amqp::ExchangeDeclareOk{});

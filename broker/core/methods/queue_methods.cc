@@ -18,6 +18,7 @@
 #include "broker/core/topology/definition_size.h"
 #include "broker/core/topology/queue_arguments.h"
 #include "broker/core/topology/topology_errors.h"
+#include "protocol/base/utf8.h"
 
 namespace lvt::broker {
 
@@ -67,8 +68,30 @@ Done check_queue_limit(const Topology& topology, const VirtualHost& vhost, ByteV
             *limit)};
 }
 
-Bytes generate_queue_name(CoreContext& core, const SessionState& session) {
-    Bytes name = "amq.gen-" + core.random.name();
+/// Removes x-name-prefix, which is no property of the queue. Returns its value if it is a string.
+Bytes take_name_prefix(amqp::Table& arguments) {
+    constexpr ByteView kName = "x-name-prefix";
+    const auto given = arguments.find(kName);
+    if (!given) return {};
+    Bytes prefix = without_line_ends(given->string().value_or(""));
+    amqp::Table others;
+    for (const auto& [name, value] : arguments.view())
+        if (name != kName) others.add_value(name, value);
+    arguments = std::move(others);
+    return prefix;
+}
+
+amqp::AmqpResult<Bytes> generate_queue_name(
+    CoreContext& core, const SessionState& session, ByteView prefix) {
+    constexpr ByteView kDefaultPrefix = "amq.gen";
+    constexpr std::size_t kPrefixBytesMax = 64;
+    if (prefix.size() > kPrefixBytesMax || !is_utf8(prefix))
+        return AmqpError{
+            ReplyCode::precondition_failed,
+            fmt::format("x-name-prefix must be UTF-8 within the {}-byte limit", kPrefixBytesMax)};
+    if (prefix.starts_with("amq.") && !prefix.starts_with(kDefaultPrefix))
+        return reserved_name("queue", prefix);
+    Bytes name = fmt::format("{}-{}", prefix.empty() ? kDefaultPrefix : prefix, core.random.name());
     AccessAttempt* const attempt = session.access ? session.access->running : nullptr;
     if (!attempt) return name;
     if (attempt->generated_name.empty()) attempt->generated_name = std::move(name);
@@ -166,6 +189,7 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) 
                Done();
     if (method.passive) return declare_passive(channel, declare);
     if (declare.queue.starts_with("amq.")) return reserved_name("queue", declare.queue);
+    const Bytes name_prefix = take_name_prefix(declare.arguments);
     complete_queue_type(declare, vhost, core_.topology, core_.options.features);
     if (declare.queue.empty()) {
         if (const QueueType type = declared_type(declare.arguments); type != QueueType::classic)
@@ -174,7 +198,7 @@ Done QueueMethods::run(ChannelState& channel, const amqp::QueueDeclare& method) 
                 fmt::format(
                     "Cannot declare a server-named queue for type rabbit_{}_queue",
                     queue_type_name(type))};
-        declare.queue = generate_queue_name(core_, session);
+        LVT_TRY_ASSIGN(declare.queue, generate_queue_name(core_, session, name_prefix));
     }
     LVT_TRY(check_right(core_.topology, session, Right::configure, "queue", declare.queue));
     LVT_TRY(check_deprecated(core_, session, declare));
@@ -200,6 +224,7 @@ Done QueueMethods::change_expiry(
 }
 
 Done QueueMethods::declare_passive(ChannelState& channel, const amqp::QueueDeclare& method) {
+    LVT_TRY(check_any_right(core_.topology, *channel.session, "queue", method.queue));
     LVT_TRY_ASSIGN(const auto found, find_accessible(channel, method.queue));
     Queue* const queue = found->here.get();
     if (!queue) return remote_.declare(channel, *found, method.no_wait);

@@ -17,18 +17,24 @@ constexpr Milliseconds kConsumerCheckInterval{5000};
 constexpr int kSessionsCheckedAtOnce = 20;
 constexpr Milliseconds kConsumerCheckPause{100};
 
+struct ConsumedQueue {
+    ConsumerSlot slot = 0;
+    const QueueEntry* queue = nullptr;
+};
+
 /// Returns the queues of the channel's consumers, on this node and on others. Reading a table needs
 /// no permission.
-std::vector<const QueueEntry*> consumed_queues(Topology& topology, const ChannelState& channel) {
-    std::vector<const QueueEntry*> queues;
-    const auto add = [&queues](const QueueEntry* queue) {
-        if (queue && !queue->rules().is_table) queues.push_back(queue);
+std::vector<ConsumedQueue> consumed_queues(Topology& topology, const ChannelState& channel) {
+    std::vector<ConsumedQueue> queues;
+    const auto add = [&queues](ConsumerSlot slot, const QueueEntry* queue) {
+        if (queue && !queue->rules().is_table) queues.push_back({slot, queue});
     };
     for (const auto& consumer : channel.consumers)
-        if (consumer && consumer->queue) add(&consumer->queue->entry);
+        if (consumer && consumer->queue) add(consumer->slot, &consumer->queue->entry);
     if (!channel.remote) return queues;
-    for (const RemoteConsumer& consumer : channel.remote->consumers)
-        if (!consumer.cancelled) add(topology.find_entry(consumer.source));
+    const std::vector<RemoteConsumer>& remote = channel.remote->consumers;
+    for (ConsumerSlot slot = 0; slot < remote.size(); ++slot)
+        if (!remote[slot].cancelled) add(slot, topology.find_entry(remote[slot].source));
     return queues;
 }
 
@@ -40,16 +46,8 @@ Done check_queue_reader(
         core, session, fmt::format("access to the events in queue '{}'", queue.name));
 }
 
-/// Returns true if the queue's bindings are its consumer's own subscriptions. Any other queue may
-/// have been bound by a user with more rights.
-bool is_subscription(const SessionState& session, const QueueEntry& queue) {
-    const ByteView prefix = session.traits.subscription_prefix;
-    return queue.exclusive || session.traits.subscribes_to_topics ||
-           (!prefix.empty() && queue.name.starts_with(prefix));
-}
-
 /// Fails unless the session could make all bindings of the queue again.
-Done check_subscriber(
+Done check_all_bindings(
     const Topology& topology, const SessionState& session, const QueueEntry& queue) {
     std::set<const Exchange*> checked;
     for (const Exchange* const source : queue.bound_from) {
@@ -66,6 +64,19 @@ Done check_subscriber(
         if (allowed.has_error()) return allowed;
     }
     return {};
+}
+
+/// Fails unless the session could make the consumer's own bindings again. Any other binding may
+/// have been made by a user with more rights.
+Done check_subscriber(
+    const Topology& topology, const ChannelState& channel, const ConsumedQueue& consumed) {
+    const SessionState& session = *channel.session;
+    if (consumed.queue->exclusive || session.traits.subscribes_to_topics)
+        return check_all_bindings(topology, session, *consumed.queue);
+    if (consumed.slot >= channel.subscriptions.size()) return {};
+    const amqp::QueueBind* const binding = channel.subscriptions[consumed.slot].get();
+    if (!binding) return {};
+    return check_source_right(topology, session, binding->exchange, binding->routing_key);
 }
 
 bool has_consumer(Topology& topology, const SessionState& session) {
@@ -104,11 +115,10 @@ void Revocations::check_consumers(SessionState& session) {
     for (const ChannelKey& key : keys) {
         ChannelState* const channel = sessions_.find_channel(key);
         if (!channel) continue;
-        for (const QueueEntry* const queue : consumed_queues(core_.topology, *channel)) {
-            const Done reads = check_queue_reader(core_, session, *queue);
-            const Done subscribes = reads.has_value() && is_subscription(session, *queue)
-                                        ? check_subscriber(core_.topology, session, *queue)
-                                        : Done();
+        for (const ConsumedQueue& consumed : consumed_queues(core_.topology, *channel)) {
+            const Done reads = check_queue_reader(core_, session, *consumed.queue);
+            const Done subscribes =
+                reads.has_value() ? check_subscriber(core_.topology, *channel, consumed) : Done();
             if (lacks_answer()) return;
             // The bindings outlast the channel, whose successor could consume the queue again.
             if (subscribes.has_error()) return sessions_.dismiss(session, subscribes.error());

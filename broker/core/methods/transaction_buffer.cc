@@ -8,6 +8,15 @@
 namespace lvt::broker {
 
 void TransactionBuffer::add(ChannelState& channel, Publish& command, const Route& route) {
+    if (const CountLimit& most = core_.options.rules.limits.publishes_per_transaction;
+        most && channel.transaction.publishes.size() >= *most && !channel.session->internal) {
+        return sessions_.fail(
+            channel,
+            {amqp::ReplyCode::precondition_failed,
+             fmt::format("transaction has reached the maximum of {} uncommitted publishes", *most),
+             amqp::BasicPublish::kClassId,
+             amqp::BasicPublish::kMethodId});
+    }
     TransactedPublish& added = channel.transaction.publishes.emplace_back();
     added.publish = std::move(command);
     added.has_alternate = route.has_alternate;

@@ -236,6 +236,8 @@ struct Consumer {
     /// At this time of CoreContext::elapsed(), the client last settled a delivery that was older
     /// than all in `unacked`. Until then, those may have waited in its buffer.
     Milliseconds advanced_at{0};
+    /// The consumer's x-consumer-timeout replaces the timeout of its queue.
+    std::optional<Milliseconds> own_timeout;
     /// It is null unless the queue is a stream, whose entries in `unacked` have only a seq.
     std::shared_ptr<StreamCursor> cursor;
     ConsumerState state = ConsumerState::cancelled;

@@ -70,7 +70,7 @@ Queue::Queue(QueueEntry& of, std::uint64_t& gauge, QueueTotals& totals)
       unacked(totals.messages_unacknowledged) {
     consumers.set_single_active(of.settings.single_active_consumer);
     if (!of.is_stream) return;
-    stream = std::make_unique<StreamLog>(gauge);
+    stream = std::make_unique<StreamLog>(gauge, of.settings.initial_offset.value_or(0));
     needs_limit_checks = true;
 }
 

@@ -194,6 +194,8 @@ struct Queue {
 
     /// Of messages that were published before the time to live in the settings held.
     TtlHistory earlier_ttls;
+    /// This is the shortest Consumer::own_timeout that a consumer of the queue has had.
+    std::optional<Milliseconds> shortest_own_timeout;
     /// It has messages that expire, or a limit: QueueLimits is to look at it.
     bool needs_limit_checks = false;
     /// An alarm has paged out its first message, which cannot expire.

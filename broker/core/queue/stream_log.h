@@ -24,7 +24,8 @@ namespace lvt::broker {
 class StreamLog {
 public:
     /// `gauge` counts the memory of all queues' messages, and must outlive this object.
-    explicit StreamLog(std::uint64_t& gauge) : resident_(gauge) {}
+    explicit StreamLog(std::uint64_t& gauge, std::uint64_t initial_offset = 0)
+        : initial_offset_(initial_offset), resident_(gauge) {}
     ~StreamLog() { evict_below(end_); }
     StreamLog(const StreamLog&) = delete;
     StreamLog& operator=(const StreamLog&) = delete;
@@ -36,7 +37,8 @@ public:
     storage::Seq append(MessagePtr&& message, const QueueSettings& settings);
     /// Removes the messages below `floor` for good.
     void drop_below(storage::Seq floor);
-    /// Without an offset, the name is forgotten. Returns false if nothing has changed.
+    /// The offset counts from 0, whatever the initial one is. Without one, the name is forgotten.
+    /// Returns false if nothing has changed.
     bool set_offset(ByteView name, std::optional<std::uint64_t> offset);
     /// Returns what the next commit must add to the stream's record.
     std::vector<StreamRecord::Counts> take_changes();
@@ -44,8 +46,13 @@ public:
     /// The stream has the messages [first(), end()). The newest ones may not be committed yet.
     storage::Seq first() const { return first_; }
     storage::Seq end() const { return end_; }
-    std::uint64_t first_offset() const { return first_ - 1; }
-    std::uint64_t next_offset() const { return end_ - 1; }
+    /// These convert between a seq and the offset that clients see.
+    std::uint64_t offset_of(storage::Seq seq) const { return initial_offset_ + seq - 1; }
+    storage::Seq seq_at(std::uint64_t offset) const {
+        return offset - std::min(offset, initial_offset_) + 1;
+    }
+    std::uint64_t first_offset() const { return offset_of(first_); }
+    std::uint64_t next_offset() const { return offset_of(end_); }
     /// Returns the segments, sizes and remembered offsets, including uncommitted changes.
     const StreamRecord& record() const { return record_; }
     /// Describes all messages in the way that QueueOrder counts them.
@@ -69,6 +76,7 @@ public:
     MemoryShare kept;
 
 private:
+    const std::uint64_t initial_offset_;
     StreamRecord record_;
     storage::Seq first_ = 1;
     storage::Seq end_ = 1;
@@ -81,10 +89,12 @@ private:
 
 struct StreamCursor {
     /// Returns the offset of the next message that the reader examines.
-    std::uint64_t offset() const { return std::max(place.next, start) - 1; }
+    std::uint64_t offset(const StreamLog& log) const {
+        return log.offset_of(std::max(place.next, start));
+    }
     /// Returns how many messages of the stream the reader has not examined yet.
     std::uint64_t lag(const StreamLog& log) const {
-        return log.next_offset() - std::clamp(offset(), log.first_offset(), log.next_offset());
+        return log.next_offset() - std::clamp(offset(log), log.first_offset(), log.next_offset());
     }
 
     storage::QueueUid queue;

@@ -26,12 +26,14 @@ bool is_current_consumer(const RemoteChannel& remote, const RemoteNode& peer, Co
     return remote.consumes_at(slot) == &peer && !remote.asks_to_consume(&peer, slot);
 }
 
-void note_stream_delivery(RemoteConsumer& consumer, const Deliver& delivery) {
+void note_stream_delivery(
+    RemoteConsumer& consumer, const QueueEntry& stream, const Deliver& delivery) {
     const std::optional<std::uint64_t> offset = stream_offset_of(*delivery.message);
     if (!offset || consumer.drops_deliveries) return;
     if (!consumer.hand) consumer.hand = std::make_unique<RemoteUnacked>();
-    consumer.hand->add(delivery.index, *offset + 1);
-    consumer.stream->next = *offset + 2;
+    const storage::Seq seq = *offset - stream.settings.initial_offset.value_or(0) + 1;
+    consumer.hand->add(delivery.index, seq);
+    consumer.stream->next = seq + 1;
     consumer.stream->from_ms = 0;
 }
 
@@ -69,7 +71,7 @@ Result<void> RemoteAnswers::handle(RemoteNode& peer, Deliver& item) {
     if (queue && item.no_ack) free_id(core_, *channel, *queue, *item.message);
     if (consumer && !item.no_ack) {
         consumer->next = item.index + 1;
-        if (consumer->stream) note_stream_delivery(*consumer, item);
+        if (consumer->stream && queue) note_stream_delivery(*consumer, *queue, item);
         if (queue) hold_id(*channel, item.slot, item.index, *queue, *item.message);
     }
     count_job(core_, session, *item.message);

@@ -189,7 +189,8 @@ Done RemoteQueues::consume(ChannelState& channel, const QueueEntry& queue, const
             command.session,
             command.channel,
             command.slot,
-            std::make_unique<amqp::BasicConsume>(*command.method)};
+            std::make_unique<amqp::BasicConsume>(*command.method),
+            command.subscription};
     }
     if (!place) return leader_wait_.wait(channel, queue, std::move(again));
     auto method = std::make_unique<amqp::BasicConsume>(*command.method);

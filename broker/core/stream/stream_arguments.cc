@@ -34,7 +34,7 @@ bool read_start(
     };
     const ByteView text = value.string().value_or("");
     if (const auto number = value.integer(); number && *number >= 0) {
-        cursor.start = cursor.place.next = static_cast<Seq>(*number) + 1;
+        cursor.start = cursor.place.next = log.seq_at(static_cast<std::uint64_t>(*number));
     } else if (number) {
         start_before_end(0 - static_cast<std::uint64_t>(*number));
     } else if (value.tag == 'T') {

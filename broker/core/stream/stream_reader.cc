@@ -124,7 +124,8 @@ MessagePtr StreamReader::take(Queue& queue, StreamCursor& cursor, QueuedMessage&
     const bool copies = !std::exchange(entry.delivered, true);
     core_.work.add_stream_message(copies ? entry.message->charge() : 0);
     if (copies) {
-        MessagePtr copy = with_stream_offset(core_.pool, *entry.message, seq - 1);
+        MessagePtr copy =
+            with_stream_offset(core_.pool, *entry.message, queue.stream->offset_of(seq));
         if (seq >= queue.stream->resident_from())
             queue.stream->replace(seq, std::move(copy));
         else

@@ -167,7 +167,8 @@ bool Streams::set_offset(Queue& queue, ByteView name, std::optional<std::uint64_
 
 void Streams::watch_acks(Queue& queue, const Consumer& consumer) {
     const Unacked* const oldest = consumer.unacked.oldest();
-    const std::optional<Milliseconds> timeout = queue_limits_.ack_timeout(queue);
+    const std::optional<Milliseconds> timeout =
+        consumer.own_timeout ? consumer.own_timeout : queue_limits_.ack_timeout(queue);
     if (oldest && timeout && !consumer.unacked.is_overdue)
         queue_limits_.arm_elapsed(queue, oldest->handed_out_at + *timeout);
 }

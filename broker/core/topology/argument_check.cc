@@ -71,6 +71,14 @@ std::optional<Bytes> missing_option(
     return "this value has no effect on the queue";
 }
 
+/// Ages are compared as durations, so that 1D is the same as 24h.
+bool is_same_age(const std::optional<FieldValue>& left, const std::optional<FieldValue>& right) {
+    const auto age_of = [](const std::optional<FieldValue>& value) {
+        return parse_age(value ? value->string().value_or("") : "");
+    };
+    return age_of(left) && age_of(left) == age_of(right);
+}
+
 const char* truth(bool value) { return value ? "true" : "false"; }
 
 }  // namespace
@@ -110,6 +118,7 @@ AmqpResult<void> check_equivalent(
             current = FieldValue{'S', "classic"};
         const auto received = declare.arguments.find(row.name);
         if (is_default(rule, current) && is_default(rule, received)) continue;
+        if (rule.value.type == ValueType::age && is_same_age(current, received)) continue;
         if (const auto why = difference(current, received)) {
             return inequivalent(row.name, "queue", queue.name, vhost, *why);
         }

@@ -16,6 +16,8 @@ using amqp::Table;
 
 namespace {
 
+constexpr ByteView kConsumerTimeout = "x-consumer-timeout";
+
 /// What is wrong with a value; nothing where it is fine.
 using Complaint = std::optional<Bytes>;
 
@@ -145,6 +147,10 @@ AmqpResult<void> check_consume_arguments(
     if (priority && !priority->integer()) {
         return invalid_argument("x-priority", queue.name, vhost, no_integer(*priority));
     }
+    if (const auto timeout = arguments.find(kConsumerTimeout)) {
+        if (const Complaint wrong = complaint({{ValueType::integer}}, *timeout, arguments))
+            return invalid_argument(kConsumerTimeout, queue.name, vhost, *wrong);
+    }
     const auto cancel = arguments.find("x-cancel-on-ha-failover");
     if (cancel) {
         if (type != QueueType::classic) {
@@ -160,6 +166,15 @@ AmqpResult<void> check_consume_arguments(
             return not_for_type(name, queue.name, vhost, type);
     }
     return {};
+}
+
+std::optional<Milliseconds> requested_timeout(const Table& consume_arguments) {
+    // A century is as good as any longer time, and no timer overflows with it.
+    constexpr Milliseconds kLongest = std::chrono::years(100);
+    const auto value = consume_arguments.find(kConsumerTimeout);
+    const Milliseconds timeout(value ? value->integer().value_or(0) : 0);
+    if (timeout <= Milliseconds(0)) return std::nullopt;
+    return std::min(timeout, kLongest);
 }
 
 AmqpResult<std::optional<Bytes>> exchange_argument(

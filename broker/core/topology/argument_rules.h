@@ -28,4 +28,7 @@ amqp::AmqpResult<void> check_consume_arguments(
 amqp::AmqpResult<std::optional<Bytes>> exchange_argument(
     const amqp::Table& arguments, ByteView argument, ByteView of, ByteView name, ByteView vhost);
 
+/// Returns the x-consumer-timeout of a basic.consume, unless it is missing or 0.
+std::optional<Milliseconds> requested_timeout(const amqp::Table& consume_arguments);
+
 }  // namespace lvt::broker

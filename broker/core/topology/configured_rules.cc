@@ -3,6 +3,7 @@
 #include "broker/auth/password_hash.h"
 #include "broker/auth/permissions.h"
 #include "broker/auth/regex.h"
+#include "broker/core/topology/parameter_limits.h"
 #include "broker/core/topology/policy.h"
 #include "broker/core/topology/topology.h"
 
@@ -13,8 +14,6 @@
 
 namespace lvt::broker {
 namespace {
-
-constexpr std::size_t kDefaultUserSaltBytes = 4;
 
 std::uint64_t count_all_queues(const Topology& topology) {
     std::uint64_t count = 0;
@@ -70,8 +69,9 @@ PutPolicy default_policy(
 
 /// `users` holds the names that earlier commands create. Those users keep their passwords.
 void append_defaults_of(
-    const Bytes& vhost, const Topology& topology, const VhostDefaults& defaults, Random& random,
+    const Bytes& vhost, const Topology& topology, const CoreRules& rules, Random& random,
     std::set<Bytes>& users, std::vector<MetadataCommand>& out) {
+    const VhostDefaults& defaults = rules.vhost_defaults;
     for (const auto& [name, limits] : defaults.limits) {
         if (!pattern_matches(limits.vhost_pattern, vhost)) continue;
         if (!limits.values.empty())
@@ -86,9 +86,7 @@ void append_defaults_of(
         if (!topology.find_user(name) && users.insert(name).second)
             out.emplace_back(
                 PutUser{
-                    name,
-                    hash_password(user.password, random.bytes(kDefaultUserSaltBytes)),
-                    user.tags});
+                    name, hash_password(user.password, random, rules.password_hashing), user.tags});
         out.emplace_back(PutPermissions{name, vhost, user.configure, user.write, user.read});
     }
 }
@@ -126,6 +124,8 @@ amqp::AmqpResult<void> check_new_exchange(
 Bytes exceeded_limit(
     const Topology& topology, const ResourceLimits& limits,
     const std::vector<MetadataCommand>& commands) {
+    if (Bytes text = exceeded_parameter_limit(topology, limits, commands); !text.empty())
+        return text;
     if (!limits.vhosts && !limits.queues && !limits.exchanges) return {};
     std::uint64_t vhosts = topology.vhosts().size();
     std::uint64_t queues = count_all_queues(topology);
@@ -153,8 +153,9 @@ Bytes exceeded_limit(
 }
 
 void add_vhost_defaults(
-    const Topology& topology, const VhostDefaults& defaults, Random& random,
+    const Topology& topology, const CoreRules& rules, Random& random,
     std::vector<MetadataCommand>& commands) {
+    const VhostDefaults& defaults = rules.vhost_defaults;
     if (defaults.limits.empty() && defaults.policies.empty() && defaults.users.empty()) return;
     std::vector<MetadataCommand> out;
     std::set<Bytes> users;
@@ -164,7 +165,7 @@ void add_vhost_defaults(
         const bool creates = put != nullptr && !topology.find_vhost(put->name);
         const Bytes vhost = creates ? put->name : Bytes();
         out.push_back(std::move(command));
-        if (creates) append_defaults_of(vhost, topology, defaults, random, users, out);
+        if (creates) append_defaults_of(vhost, topology, rules, random, users, out);
     }
     commands = std::move(out);
 }

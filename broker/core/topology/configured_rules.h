@@ -21,7 +21,7 @@ amqp::AmqpResult<void> check_new_queue(
 amqp::AmqpResult<void> check_new_exchange(
     const Topology& topology, const ResourceLimits& limits, ByteView vhost, ByteView name,
     ByteView type);
-/// Returns which limit the new objects among `commands` would exceed, or an empty string.
+/// Returns which limit `commands` would exceed, or an empty string.
 Bytes exceeded_limit(
     const Topology& topology, const ResourceLimits& limits,
     const std::vector<MetadataCommand>& commands);
@@ -29,7 +29,7 @@ Bytes exceeded_limit(
 /// Inserts the defaults right after each command that creates a virtual host, so that later
 /// commands override them. `random` salts the passwords.
 void add_vhost_defaults(
-    const Topology& topology, const VhostDefaults& defaults, Random& random,
+    const Topology& topology, const CoreRules& rules, Random& random,
     std::vector<MetadataCommand>& commands);
 /// Returns the first invalid pattern or policy with its key, or an empty string.
 Bytes vhost_defaults_error(const VhostDefaults& defaults);

@@ -234,6 +234,8 @@ bool Exchange::routes_by_key() const {
 }
 
 std::optional<ByteView> Exchange::alternate() const {
+    // Events and traces are only for those who may bind to their exchanges.
+    if (internal && predeclared) return std::nullopt;
     if (const auto argument = arguments.find("alternate-exchange")) return argument->string();
     if (const auto key = policy.find("alternate-exchange")) return key->string();
     return std::nullopt;

@@ -198,6 +198,13 @@ constexpr QueueArgument kQueueArguments[] = {
           .advice = "use an integer from 16 to 255"},
      .policy = {.value = in_range(16, 255), .what = "filter size", .types = QueueTypes::stream},
      .effect = kNoEffect},
+    {.name = "x-stream-initial-offset",
+     .argument =
+         {.value = in_range(0, (std::int64_t{1} << 62) - 1),
+          .types = QueueTypes::stream,
+          .refusal = "Exceeded max value for x-stream-initial-offset",
+          .advice = "use an integer from 0 to 2^62 - 1"},
+     .effect = &QueueSettings::initial_offset},
     {.name = "x-initial-cluster-size",
      .argument =
          {.value = kPositive, .types = QueueTypes::stream, .advice = "use an integer from 1 on"},
@@ -246,17 +253,27 @@ constexpr QueueArgument kQueueArguments[] = {
           .refusal = "invalid_delayed_retry_type",
           .fallback = "disabled",
           .compared = false},
-     .policy = {.value = kRetry, .what = "delayed retry type", .types = kNotStream},
+     .policy =
+         {.value = kRetry,
+          .what = "delayed retry type",
+          .for_operators = true,
+          .types = kNotStream},
      .effect = read_retry},
     {.name = "x-delayed-retry-min",
      .argument = {.value = in_range(0, kTimeMaxMs), .types = kNotStream, .compared = false},
      .policy =
-         {.value = in_range(0, kTimeMaxMs), .what = "delayed retry minimum", .types = kNotStream},
+         {.value = in_range(0, kTimeMaxMs),
+          .what = "delayed retry minimum",
+          .for_operators = true,
+          .types = kNotStream},
      .effect = &QueueSettings::retry_min_ms},
     {.name = "x-delayed-retry-max",
      .argument = {.value = in_range(0, kTimeMaxMs), .types = kNotStream, .compared = false},
      .policy =
-         {.value = in_range(0, kTimeMaxMs), .what = "delayed retry maximum", .types = kNotStream},
+         {.value = in_range(0, kTimeMaxMs),
+          .what = "delayed retry maximum",
+          .for_operators = true,
+          .types = kNotStream},
      .effect = &QueueSettings::retry_max_ms},
     {.name = "x-delayed-retry-backoff",
      .argument =
@@ -302,6 +319,13 @@ constexpr QueueArgument kQueueArguments[] = {
      .policy =
          {.value = kPositive,
           .what = "target group size",
+          .for_operators = true,
+          .types = QueueTypes::quorum},
+     .effect = kNoEffect},
+    {.name = "member-placement-tag",
+     .policy =
+         {.value = kText,
+          .what = "member placement tag",
           .for_operators = true,
           .types = QueueTypes::quorum},
      .effect = kNoEffect},

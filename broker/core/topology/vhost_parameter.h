@@ -19,6 +19,10 @@ struct VhostParameter {
     bool operator==(const VhostParameter&) const = default;
 };
 
+/// These two are not stored as parameters, but RabbitMQ presents them as such.
+inline constexpr ByteView kOperatorPolicyComponent = "operator_policy";
+inline constexpr ByteView kVhostLimitsComponent = "vhost-limits";
+
 inline constexpr ByteView kShovelComponent = "shovel";
 inline constexpr ByteView kUpstreamComponent = "federation-upstream";
 /// This component holds SQS access keys. A value is `{"user":"NAME","secret":"SECRET"}`.

@@ -105,7 +105,11 @@ ShovelSettings read_shovel_settings(
         reader.flag(spelling(reader, "dest-", "add-timestamp-header")).value_or(false);
     settings.undeliverable =
         static_cast<Undeliverable>(reader.choice("dest-unroutable", {"park", "keep", "drop"}));
+    const bool has_duration = reader.find("src-delete-after-duration") != nullptr;
     settings.check = reader.finish();
+    if (has_duration)
+        settings.check.unsupported =
+            "src-delete-after-duration is not supported: delete the shovel when its time is over";
     const bool ends = settings.delete_after || settings.delete_after_queue_length;
     if (!ends && feeds_itself(settings.source, settings.destination))
         settings.check.unsupported =

@@ -5,6 +5,7 @@
 #include "cluster/outbound/uri_secrets.h"
 #include "protocol/base/json_fields.h"
 #include "protocol/base/log_text.h"
+#include "protocol/base/text.h"
 
 #include <algorithm>
 #include <utility>
@@ -133,9 +134,15 @@ void KeyStore::on_discovery(Result<Bytes> body) {
     const auto document = parse_json_object(*body);
     const std::string url = document ? string_field(*document, "jwks_uri") : "";
     if (url.empty()) return fail("the response has no jwks_uri");
-    if (provider_.discovery_url.starts_with("https:") ? !url.starts_with("https://")
-                                                      : !is_safe_key_url(url))
-        return fail("its jwks_uri is not an https:// URL");
+    const bool needs_tls = provider_.discovery_url.starts_with("https:");
+    for (const std::string& name : provider_.verified_endpoints) {
+        const std::string one = string_field(*document, name);
+        if (!one.empty() && !(needs_tls ? one.starts_with("https://") : is_safe_key_url(one)))
+            return fail(fmt::format("its {} is not an https:// URL", name));
+    }
+    if (provider_.verifies_discovered_issuer &&
+        trimmed(string_field(*document, "issuer"), "/") != trimmed(provider_.issuer, "/"))
+        return fail("its issuer is not the configured one");
     // AD FS has a second issuer for its access tokens.
     discovered_issuers_ = {
         string_field(*document, "issuer"), string_field(*document, "access_token_issuer")};

@@ -108,6 +108,18 @@ Result<void> read_https(KeyTree& https, OAuthProvider& out) {
     return {};
 }
 
+Result<void> read_discovery_checks(KeyTree& discovery, OAuthProvider& out) {
+    LVT_TRY(discovery["verify_issuer"].read(out.verifies_discovered_issuer));
+    KeyTree& endpoints = discovery["verify_https_endpoints"];
+    if (!endpoints.setting) return {};
+    bool verifies = true;
+    LVT_TRY(endpoints.read(verifies));
+    out.verified_endpoints = {
+        "jwks_uri", "authorization_endpoint", "token_endpoint", "end_session_endpoint"};
+    if (!verifies) out.verified_endpoints.clear();
+    return {};
+}
+
 std::string discovery_url(KeyTree& keys, std::string_view issuer) {
     std::string path = ".well-known/openid-configuration";
     keys["discovery_endpoint_path"].read(path);
@@ -130,6 +142,7 @@ Result<OAuthProvider> read_provider(KeyTree& keys, std::string_view prefix) {
     if (!out.jwks_uri.empty()) out.discovery_url.clear();
     out.additional_issuers = keys["additional_issuers"].list();
     LVT_TRY(keys["verify_issuer"].read(out.verifies_issuer));
+    LVT_TRY(read_discovery_checks(keys["discovery"], out));
     LVT_TRY(read_https(keys["https"], out));
     LVT_TRY(read_static_keys(keys["signing_keys"], out));
     keys["default_key"].read(out.default_key);
@@ -165,6 +178,8 @@ Result<void> read_aliases(KeyTree& aliases, ResourceServer& out) {
 /// Overrides the fields of `out` for which there are keys.
 Result<void> read_server(KeyTree& keys, ResourceServer& out) {
     keys["resource_server_type"].read(out.type);
+    LVT_TRY(keys["verify_aud"].read(out.verifies_audience));
+    LVT_TRY(keys["require_exp"].read(out.requires_expiry));
     if (const auto prefix = keys["scope_prefix"].value()) out.scope_prefix = *prefix;
     if (const auto claims = keys["additional_scopes_key"].value()) {
         const std::vector<std::string_view> paths = split(*claims, ' ');
@@ -207,7 +222,6 @@ Result<OAuthSettings> parse_oauth_settings(const LoginSettings& given) {
     }
     KeyTree& root = all["auth_oauth2"];
     OAuthSettings out;
-    LVT_TRY(root["verify_aud"].read(out.verifies_audience));
     LVT_TRY(root["expiry_grace"].read_seconds(0, out.expiry_grace));
     LVT_TRY(root["jwks_max_age"].read_seconds(1, out.keys_max_age));
     LVT_TRY(root["jwks_timeout"].read_seconds(1, out.request_timeout));

@@ -21,6 +21,10 @@ struct OAuthProvider {
     /// Tokens may also name one of these as their issuer.
     std::vector<std::string> additional_issuers;
     bool verifies_issuer = true;
+    /// The discovery document must name `issuer` as its own.
+    bool verifies_discovered_issuer = false;
+    /// These URLs of the discovery document must be safe.
+    std::vector<std::string> verified_endpoints = {"jwks_uri"};
     /// If it is given, it replaces the system's certificate authorities.
     std::string cacertfile;
     bool verifies_peer = true;
@@ -47,6 +51,8 @@ struct ResourceServer {
     std::vector<std::string> username_claims;
     /// It is a key of OAuthSettings::providers.
     std::string provider;
+    bool verifies_audience = true;
+    bool requires_expiry = false;
 };
 
 struct OAuthSettings {
@@ -54,7 +60,6 @@ struct OAuthSettings {
     std::vector<ResourceServer> servers;
     /// It has the providers that the servers use. That of the top-level keys has an empty name.
     std::map<std::string, OAuthProvider> providers;
-    bool verifies_audience = true;
     /// A connection stays open for this long after its token has expired.
     Milliseconds expiry_grace{0};
     /// Fetched keys are fetched again before they are used at this age.

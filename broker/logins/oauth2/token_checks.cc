@@ -48,12 +48,14 @@ Result<const ResourceServer*> find_resource_server(
     const std::vector<ByteView> audience = words_of_claim(token.claims.if_contains("aud"));
     std::vector<ByteView> ids;
     std::vector<const ResourceServer*> found;
+    std::vector<const ResourceServer*> for_any_audience;
     for (const ResourceServer& server : settings.servers) {
         ids.emplace_back(server.id);
         if (std::ranges::count(audience, server.id) > 0) found.push_back(&server);
+        if (!server.verifies_audience) for_any_audience.push_back(&server);
     }
     if (found.size() == 1) return found.front();
-    if (!settings.verifies_audience && ids.size() == 1) return &settings.servers.front();
+    if (found.empty() && for_any_audience.size() == 1) return for_any_audience.front();
     return token_refused(
         "audience is {}, expected {}{}",
         audience.empty() ? "missing" : log_text(fmt::format("{}", fmt::join(audience, " and "))),
@@ -103,6 +105,7 @@ Result<Principal> principal_of_token(
     const auto start = time_claim(token, "nbf");
     if (expiry.has_error()) return expiry.error();
     if (start.has_error()) return start.error();
+    if (!*expiry && server.requires_expiry) return token_refused("the token has no claim exp");
     if (*expiry && **expiry <= now)
         return token_refused("the token expired {} s ago", (now - **expiry).count() / 1000);
     if (*start && **start > now + kNotBeforeLeeway)

@@ -4,6 +4,7 @@
 
 #include "broker/auth/authenticator.h"
 #include "broker/auth/password_rule.h"
+#include "broker/auth/public_password.h"
 #include "broker/core/core.h"
 #include "broker/http/memory_budget.h"
 #include "broker/management/api/shared_parts.h"
@@ -106,6 +107,9 @@ struct ApiOptions {
     std::string effective_config;
     std::uint32_t target_cluster_size = 1;
     std::optional<std::uint64_t> connections_max;
+    /// These limit one request that gets messages from a queue.
+    CountLimit get_messages_max;
+    CountLimit get_bytes_max;
 };
 
 /// Logins since they were last forgotten.
@@ -143,6 +147,7 @@ struct Api {
     std::shared_ptr<AuthAttempts> attempts = std::make_shared<AuthAttempts>();
     /// What the core had counted of AMQP when it was last to be forgotten.
     std::shared_ptr<AuthAttempts> forgotten_amqp_attempts = std::make_shared<AuthAttempts>();
+    std::shared_ptr<PublicPasswordCheck> public_password = std::make_shared<PublicPasswordCheck>();
     /// Of lists whose rows must be looked at together.
     std::shared_ptr<TurnQueue> whole_lists = std::make_shared<TurnQueue>();
 };

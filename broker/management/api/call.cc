@@ -1,6 +1,7 @@
 #include "broker/management/api/call.h"
 
 #include "broker/auth/backend_outage.h"
+#include "broker/auth/password_hash.h"
 #include "broker/core/context/permission_check.h"
 #include "broker/core/topology/topology.h"
 #include "broker/core/topology/topology_errors.h"
@@ -100,6 +101,15 @@ const VirtualHost* Call::find_vhost() const { return api.core.topology().find_vh
 
 bool Call::may(const VirtualHost& in, Right right, ByteView name) const {
     return visitor.owner || has_right(api.core.topology(), visitor.principal(), in, right, name);
+}
+
+void Call::hash(Bytes password, std::function<void(Bytes hash)> hashed) {
+    const PasswordHashing hashing = api.options.passwords.hashing();
+    const auto made = std::make_shared<Bytes>();
+    const RunAside run = is_slow(hashing) ? api.authenticator.run_aside : RunAside(run_at_once);
+    const Bytes salt = new_salt(hashing, api.random);
+    run([=, password = std::move(password)] { *made = hash_password(password, salt, hashing); },
+        [made, hashed = std::move(hashed)] { hashed(std::move(*made)); });
 }
 
 void Call::respond(http::MakeResponse make) { respond_(std::move(make)); }

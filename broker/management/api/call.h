@@ -150,6 +150,9 @@ public:
     void put(std::vector<MetadataCommand> commands, bool existed);
     /// As administer; answers 204, or 404 where it is not there.
     void remove(MetadataCommand command);
+    /// Hashes the password with the configured algorithm. The topology may change before `hashed`
+    /// is called.
+    void hash(Bytes password, std::function<void(Bytes hash)> hashed);
     enum class Tone {
         plain,      // the bare explanation, as for declarations
         with_code,  // as a channel's exception says it

@@ -175,7 +175,7 @@ constexpr Field<ConsumerRow> kConsumerFields[] = {
      [](json::object& out, const ConsumerRow& r, const Context&) {
          const StreamLog* const log = contents_of(r.queue).stream.get();
          if (!log || !r.consumer.cursor) return;
-         out["offset"] = r.consumer.cursor->offset();
+         out["offset"] = r.consumer.cursor->offset(*log);
          out["offset_lag"] = r.consumer.cursor->lag(*log);
      }},
     // How long it has had the oldest of them.

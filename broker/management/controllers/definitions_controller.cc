@@ -113,6 +113,15 @@ void import(const CallPtr& call) {
     if (options.operator_policies_fixed && !call->is_from_socket() &&
         std::ranges::any_of(definitions->commands, changes_operator_policies))
         return call->refuse_operator_policies();
+    if (auto& unhashed = definitions->unhashed; !unhashed.empty()) {
+        auto [index, password] = std::move(unhashed.back());
+        unhashed.pop_back();
+        auto& user = std::get<PutUser>(definitions->commands[index]);
+        return call->hash(std::move(password), [call, &user](Bytes hash) {
+            user.password_hash = std::move(hash);
+            import(call);
+        });
+    }
     if (definitions->is_export && call->visitor.name != "guest" && !options.keeps_default_user)
         remove_factory_guest(call->api.core.topology(), *definitions);
     for (const std::string& line : definitions->ignored)

@@ -109,7 +109,7 @@ Listed listed_now(const CallPtr& call, const QueueEntry& entry) {
     const Queue& queue = contents_of(entry);
     return {
         position_base(call, entry),
-        queue.order.next_seq() - (entry.is_stream ? 1 : 0),
+        queue.stream ? queue.stream->offset_of(queue.order.next_seq()) : queue.order.next_seq(),
         listed_ready(queue) + (queue.delayed ? queue.delayed->size() : 0),
         entry.delays_for != nullptr};
 }

@@ -1,5 +1,4 @@
 // /overview, /nodes and what the API says of itself.
-#include "broker/auth/password_hash.h"
 #include "broker/auth/public_password.h"
 #include "broker/config/load/plugins.h"
 #include "broker/core/topology/queue_arguments.h"
@@ -176,7 +175,7 @@ json::object overview_json(const CallPtr& call) {
         out["contexts"] = std::move(contexts);
         const User* const guest = call->api.core.topology().find_user(kPublicUser);
         if (options.admits_remote_guest && guest &&
-            verify_password(kPublicPassword, guest->password_hash))
+            call->api.public_password->matches(guest->password_hash))
             out["guest_is_open"] = true;
         if (members.size() > 1)
             out["replicated_queues"] = replica_summary(call->api.core.topology());

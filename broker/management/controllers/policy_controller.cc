@@ -1,8 +1,8 @@
 // /policies, /operator-policies, /parameters.
-#include "broker/core/api/tables.h"
 #include "broker/core/topology/topology.h"
 #include "broker/core/topology/vhost_parameter.h"
 #include "broker/management/api/decided_rights.h"
+#include "broker/management/api/policy_rights.h"
 #include "broker/management/controllers/endpoints.h"
 #include "broker/management/json/admin_operations.h"
 #include "broker/management/json/json_values.h"
@@ -48,39 +48,15 @@ void refuse_policy(const CallPtr& call, ByteView fault) {
     call->bad_request(fmt::format("Validation failed\n\n{}\n", fault));
 }
 
-/// Dead-lettering moves messages, so it needs the same rights as the argument of a declaration.
-std::vector<AccessQuestion> rights_for(const Call& call, const PutPolicy& policy) {
-    using Kind = AccessQuestion::Kind;
-    std::vector<AccessQuestion> needed;
-    const auto exchange = policy.definition.find("dead-letter-exchange");
-    const Result<Policy> made = make_policy(policy);
-    const VirtualHost* const vhost = call.find_vhost();
-    if (call.visitor.administrator || !vhost || made.has_error()) return needed;
-    if (!exchange && !policy.definition.find("dead-letter-routing-key")) return needed;
-    if (exchange) {
-        const ByteView name = exchange->string().value_or("");
-        needed.push_back(
-            {Kind::exchange, call.vhost, Bytes(name.empty() ? "amq.default" : name), Right::write});
-    }
-    for (const auto& [name, queue] : vhost->queues())
-        if (!is_table_name(name) && made->regex.matches(name))
-            needed.push_back({Kind::queue, call.vhost, name, Right::read});
-    return needed;
-}
-
 void put_if_permitted(const CallPtr& call, const PutPolicy& policy) {
-    const std::vector<AccessQuestion> needed = rights_for(*call, policy);
-    ask_decider(call, needed, [call, policy, needed] {
-        const VirtualHost* const vhost = call->find_vhost();
-        for (const AccessQuestion& one : needed) {
-            if (vhost && call->may(*vhost, one.right, one.name)) continue;
-            return call->refuse(fmt::format(
-                "dead-lettering needs the permission to {} '{}'",
-                one.right == Right::read ? "read queue" : "write to exchange",
-                one.name));
-        }
+    const auto put = [call, policy] {
         const auto& policies = policies_of(*call, call->vhost, policy.of_operator);
         call->put({policy}, policies.contains(policy.name));
+    };
+    if (call->visitor.administrator) return put();
+    ask_decider(call, questions_for(policy), [call, policy, put] {
+        const Bytes missing = missing_right_for(*call, policy);
+        missing.empty() ? put() : call->refuse(missing);
     });
 }
 
@@ -148,11 +124,6 @@ void get_parameter(const CallPtr& call) {
     for (json::object& row : parameters(*call, call->names[0]))
         if (row.at("name").get_string() == call->names[2]) return call->object(std::move(row));
     call->not_found();
-}
-
-LinkAuthor as_author(const Visitor& visitor) {
-    if (visitor.has_record()) return {visitor.name};
-    return {visitor.name, visitor.backend.empty() ? "internal" : visitor.backend, visitor.tags};
 }
 
 void put_link_parameter(

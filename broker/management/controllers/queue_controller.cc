@@ -111,13 +111,20 @@ void get_messages(const CallPtr& call) {
     const auto count = call->number_field("count");
     const Bytes encoding = call->text_field("encoding").value_or("");
     if (!count || *count < 0) return call->bad_request("{not_integer,count}");
+    if (const CountLimit& most = call->api.options.get_messages_max;
+        most && std::cmp_greater(*count, *most))
+        return call->bad_request(fmt::format(
+            "Invalid count value: {}. It must be an integer between 1 and {}", *count, *most));
     if (encoding != "auto" && encoding != "base64")
         return call->bad_request("Unsupported encoding. Please use auto or base64.");
     if (!read_ack_mode(mode, job)) return call->bad_request("Unsupported ackmode");
     job.get_queue = call->names[1];
     job.gets_max = static_cast<std::uint64_t>(*count);
-    job.on_got = [memory = call->request.memory](std::uint64_t bytes) {
-        if (!memory || memory->add(bytes)) return true;
+    job.on_got = [memory = call->request.memory,
+                  left = call->api.options.get_bytes_max.value_or(UINT64_MAX)](
+                     std::uint64_t bytes) mutable {
+        left -= std::min(left, bytes);
+        if (!memory || memory->add(bytes)) return left > 0;
         memory->add_anyway(bytes);
         return false;
     };

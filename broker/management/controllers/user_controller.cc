@@ -70,31 +70,39 @@ void get_user(const CallPtr& call) {
 }
 
 void put_user(const CallPtr& call) {
-    const User* const known = call->api.core.topology().find_user(call->names[0]);
     if (!call->require({"tags"})) return;
-    // Without a password nobody logs in with one: so a user's login is switched off.
-    PutUser put{call->names[0], {}, parse_tags(call->body.at("tags"), " ")};
+    const auto store = [call](Bytes hash) {
+        const Bytes& name = call->names[0];
+        call->put(
+            {PutUser{name, std::move(hash), parse_tags(call->body.at("tags"), " ")}},
+            call->topology().find_user(name) != nullptr);
+    };
     const auto hash = call->text_field("password_hash");
     const auto password = call->text_field("password");
     if (hash && password) return call->bad_request("both_password_and_password_hash_are_provided");
-    if (hash) {
-        const Bytes algorithm = call->text_field("hashing_algorithm").value_or("");
-        if (!is_storable_hash(*hash, algorithm))
-            return call->bad_request("{not_base64,password_hash}");
-        put.password_hash = *hash;
-    } else if (password) {
-        const auto made =
-            hash_new_password(*password, call->api.options.passwords, call->api.random);
-        if (made.has_error()) return call->bad_request("credential_validation_failed");
-        put.password_hash = *made;
-    }
-    call->put({std::move(put)}, known != nullptr);
+    if (hash && !is_storable_hash(*hash, call->text_field("hashing_algorithm").value_or("")))
+        return call->bad_request("{not_base64,password_hash}");
+    // A user with the empty hash cannot log in with a password.
+    if (!password) return store(hash.value_or(""));
+    if (!call->api.options.passwords.fault_of(*password).empty())
+        return call->bad_request("credential_validation_failed");
+    call->hash(*password, store);
 }
 
-/// For PUT /users/NAME with password_hash, and for definitions.
-void get_password_hash(const CallPtr& call) {
-    const Bytes hash = hash_password(call->names[0], call->api.random.bytes(4));
-    call->value(json::object{{"ok", json_text(hash)}});
+/// The hash is for PUT /users/NAME with password_hash, and for definitions.
+void reply_with_hash(const CallPtr& call, Bytes password) {
+    call->hash(std::move(password), [call](const Bytes& hash) {
+        call->value(json::object{{"ok", json_text(hash)}});
+    });
+}
+
+void get_password_hash(const CallPtr& call) { reply_with_hash(call, call->names[0]); }
+
+void post_password_hash(const CallPtr& call) {
+    if (!call->require({"password"})) return;
+    const json::string* const password = call->body.at("password").if_string();
+    if (!password) return call->bad_request("password must be a string");
+    reply_with_hash(call, Bytes(*password));
 }
 
 void delete_user(const CallPtr& call) {
@@ -141,6 +149,7 @@ constexpr Endpoint kUserEndpoints[] = {
     {Verb::get, "/whoami", Access::manager, who_am_i},
     {Verb::post, "/login", Access::manager, confirm_login, Body::login_form},
     {Verb::get, "/auth/hash_password/{password}", Access::administrator, get_password_hash},
+    {Verb::post, "/auth/hash_password", Access::administrator, post_password_hash},
     {Verb::get, "/users", Access::administrator, list_users},
     {Verb::get,
      "/users/without-permissions",

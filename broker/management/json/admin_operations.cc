@@ -13,13 +13,6 @@ namespace lvt::broker {
 
 namespace json = boost::json;
 
-Result<Bytes> hash_new_password(ByteView password, const PasswordRule& rule, Random& random) {
-    constexpr std::size_t kSaltBytes = 4;
-    if (std::string fault = rule.fault_of(password); !fault.empty())
-        return Error{ErrorKind::invalid, std::move(fault)};
-    return hash_password(password, random.bytes(kSaltBytes));
-}
-
 bool is_storable_hash(ByteView hash, ByteView algorithm) {
     return hash.empty() || is_password_hash(hash, algorithm);
 }

@@ -4,10 +4,8 @@
 // which only chooses the words of its errors.
 #pragma once
 
-#include "broker/auth/password_rule.h"
 #include "broker/core/topology/topology.h"
 #include "broker/core/topology/vhost_parameter.h"
-#include "protocol/base/random.h"
 
 #include <boost/json/object.hpp>
 
@@ -16,12 +14,6 @@
 
 namespace lvt::broker {
 
-inline constexpr ByteView kOperatorPolicyComponent = "operator_policy";
-inline constexpr ByteView kVhostLimitsComponent = "vhost-limits";
-
-/// Returns the hash to store. Fails with the rule's text if the rule rejects the password.
-[[nodiscard]] Result<Bytes> hash_new_password(
-    ByteView password, const PasswordRule& rule, Random& random);
 /// An empty hash disables logins with a password. An empty `algorithm` stands for any.
 [[nodiscard]] bool is_storable_hash(ByteView hash, ByteView algorithm);
 /// Reads a list of strings, or a string with commas. Removes `blanks` around each tag.

@@ -287,10 +287,13 @@ private:
         const Bytes name = item.text("name");
         Bytes hash;
         if (item.has("password")) {
-            const auto made = hash_new_password(item.text("password"), passwords_, random_);
-            if (made.has_error())
-                throw Fault{item.where() + ": field 'password': " + made.error().message};
-            hash = *made;
+            const Bytes password = item.text("password");
+            if (const std::string fault = passwords_.fault_of(password); !fault.empty())
+                throw Fault{item.where() + ": field 'password': " + fault};
+            if (is_slow(passwords_.hashing()))
+                out_.unhashed.emplace_back(out_.commands.size(), password);
+            else
+                hash = hash_password(password, random_, passwords_.hashing());
         } else {
             hash = item.text_or("password_hash", "");
         }

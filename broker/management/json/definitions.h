@@ -21,6 +21,9 @@ class Topology;
 struct ReadDefinitions {
     /// In an order in which each finds what it needs.
     std::vector<MetadataCommand> commands;
+    /// Each pair has the index of a PutUser in `commands`, and its password. The caller must hash
+    /// it before the import. A slow hash is left to it, because a file is read before the login.
+    std::vector<std::pair<std::size_t, Bytes>> unhashed;
     /// What was left out or changed, one line each.
     std::vector<std::string> ignored;
     /// The file names the version of the broker that has exported it.

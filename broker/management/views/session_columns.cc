@@ -121,7 +121,9 @@ constexpr Column<ConsumerRow> kConsumerColumns[] = {
     {"arguments", [](auto& r) { return json_table(r.consumer.arguments); }},
     {"offset",
      [](auto& r) {
-         return r.consumer.cursor ? json::value(r.consumer.cursor->offset()) : json::string();
+         const StreamLog* const log = contents_of(r.queue).stream.get();
+         return log && r.consumer.cursor ? json::value(r.consumer.cursor->offset(*log))
+                                         : json::string();
      }},
     {"offset_lag",
      [](const ConsumerRow& r, const Context&) -> json::value {

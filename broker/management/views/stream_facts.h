@@ -15,7 +15,8 @@ namespace lvt::broker {
 /// Returns {"name", "offset", "offset_lag"} for each offset that the stream remembers.
 inline boost::json::array stored_offsets(const StreamLog& log) {
     boost::json::array out;
-    for (const auto& [name, offset] : log.record().offsets()) {
+    for (const auto& [name, stored] : log.record().offsets()) {
+        const std::uint64_t offset = log.offset_of(stored + 1);
         const std::uint64_t start = std::clamp(offset, log.first_offset(), log.next_offset());
         out.push_back(
             boost::json::object{

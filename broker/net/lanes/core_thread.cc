@@ -1,6 +1,7 @@
 #include "broker/net/lanes/core_thread.h"
 
 #include "broker/auth/access.h"
+#include "broker/auth/internal_backend.h"
 #include "broker/core/topology/topology.h"
 #include "broker/session/body_credit.h"
 #include "protocol/base/assert.h"
@@ -31,9 +32,13 @@ CoreThread::CoreThread(Core& core, const Clock& clock, FatalHandler on_fatal)
       clock_(clock),
       on_fatal_(std::move(on_fatal)),
       timer_(loop_, [this] { on_timer(); }),
-      authenticator_(
-          {internal_backend([&core](ByteView user) { return core.find_password_hash(user); })},
-          core.loopback_users(), clock) {}
+      password_thread_(loop_, "passwords", on_fatal_),
+      authenticator_({}, core.loopback_users(), clock) {
+    authenticator_.run_aside = std::bind_front(&SideThread::run, &password_thread_);
+    authenticator_.backends().push_back(internal_backend(
+        [&core](ByteView user) { return core.find_password_hash(user); },
+        authenticator_.run_aside));
+}
 
 CoreThread::~CoreThread() { stop_and_join(); }
 

@@ -6,6 +6,7 @@
 #include "broker/core/core.h"
 #include "broker/core/queue/page_codec.h"
 #include "broker/net/io/event_loop.h"
+#include "broker/net/io/side_thread.h"
 #include "broker/net/lanes/turn_tap.h"
 #include "storage/durable_store.h"
 
@@ -166,6 +167,7 @@ private:
     FatalHandler on_fatal_;
     EventLoop loop_;
     LoopTimer timer_;
+    SideThread password_thread_;
     Authenticator authenticator_;
     std::vector<LaneListener*> lanes_;
     LaneListener* inline_lane_ = nullptr;

@@ -1,7 +1,5 @@
 #include "broker/sqs/auth/access.h"
 
-#include "broker/auth/password_hash.h"
-#include "broker/auth/public_password.h"
 #include "broker/core/topology/vhost_parameter.h"
 #include "protocol/base/json_fields.h"
 
@@ -53,11 +51,7 @@ bool Access::admits_without_key(bool is_signed, Origin origin) {
     if (rules_.accepts_any_key && is_signed && !origin.is_page) return true;
     const broker::User* const user = topology_.find_user(rules_.default_user);
     if (!origin.loopback || rules_.keys_only || !user) return false;
-    if (user->password_hash != hash_) {
-        hash_ = user->password_hash;
-        is_public_ = broker::verify_password(broker::kPublicPassword, hash_);
-    }
-    return is_public_;
+    return public_password_.matches(user->password_hash);
 }
 
 bool Access::may_admit(const std::optional<Signature>& signature, Origin origin) {

@@ -2,6 +2,7 @@
 // parameters of the virtual host (component "sqs-key").
 #pragma once
 
+#include "broker/auth/public_password.h"
 #include "broker/core/topology/topology.h"
 #include "broker/sqs/auth/signature.h"
 #include "broker/sqs/wire/api_error.h"
@@ -62,9 +63,7 @@ private:
 
     const broker::Topology& topology_;
     const AccessRules rules_;
-    /// These are the default user's last known password hash, and whether everyone knows it.
-    Bytes hash_;
-    bool is_public_ = false;
+    broker::PublicPasswordCheck public_password_;
 };
 
 }  // namespace lvt::sqs

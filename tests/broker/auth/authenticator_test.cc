@@ -1,5 +1,6 @@
 #include "broker/auth/authenticator.h"
 
+#include "broker/auth/internal_backend.h"
 #include "broker/auth/password_hash.h"
 #include "tests/broker/auth/late_backend.h"
 

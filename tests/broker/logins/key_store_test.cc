@@ -56,6 +56,26 @@ TEST_F(KeyStoreTest, LoginsShareOneFetch) {
     EXPECT_TRUE(fetches_.empty());
 }
 
+TEST_F(KeyStoreTest, ChecksTheDiscoveryDocumentAsConfigured) {
+    provider_.issuer = "https://localhost/";
+    provider_.discovery_url = "https://localhost/discovery";
+    provider_.verifies_discovered_issuer = true;
+    provider_.verified_endpoints = {"token_endpoint"};
+    for (const char* const more :
+         {R"("issuer":"https://other")",
+          R"("issuer":"https://localhost","token_endpoint":"http://localhost/")",
+          R"("issuer":"https://localhost")"}) {
+        clock_.advance(60s);
+        find("a");
+        reply(fmt::format(R"({{"jwks_uri":"http://localhost/keys",{}}})", more));
+    }
+    publish("a");
+    ASSERT_EQ(results_.size(), 3U);
+    EXPECT_TRUE(results_[0].ends_with("its issuer is not the configured one")) << results_[0];
+    EXPECT_TRUE(results_[1].ends_with("its token_endpoint is not an https:// URL")) << results_[1];
+    EXPECT_EQ(results_[2], "found");
+}
+
 TEST_F(KeyStoreTest, UsesTheKeysOfThePrefetch) {
     store_.prefetch();
     publish("a");

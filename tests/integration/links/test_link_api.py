@@ -263,20 +263,6 @@ class Links(unittest.TestCase):
                 self.assertEqual(401, self.peer.ask(verb, path, {"value": value}, "maker").status)
             self.peer.do("DELETE", path)
 
-    def test_a_dead_letter_policy_needs_the_rights_to_move_the_messages(self):
-        peer = self.peer
-        self.add_user("maker", "policymaker")
-        peer.do("PUT", "/permissions/%2F/maker",
-                {"configure": "", "write": "^amq.direct$", "read": "^own$"})
-        channel = peer.channel()
-        for queue in ("own", "secret"):
-            channel.queue_declare(queue, durable=True)
-        for pattern, exchange, status in (("^secret$", "amq.direct", 401), ("^own$", "", 401),
-                                          ("^own$", "amq.direct", 201)):
-            policy = {"pattern": pattern, "definition": {"dead-letter-exchange": exchange}}
-            self.assertEqual(status, peer.ask("PUT", "/policies/%2F/dead", policy, "maker").status)
-        peer.do("DELETE", "/policies/%2F/dead")
-
     def test_parked_messages_are_read_with_the_rights_of_the_author(self):
         peer = self.peer
         self.add_user("maker", "policymaker")

@@ -17,8 +17,8 @@ from raw_stomp import RawStomp
 PATIENT = ["auth_http.request_timeout=3600000", "auth_ldap.timeout=3600000",
            "handshake_timeout=3600000", "login_failure_delay=0", "management.tcp.ip=127.0.0.1",
            "management.tcp.port=0"]
-# LDAP needs at least one query.
-ANY_TOPIC = "auth_ldap.queries.topic_access={constant, true}"
+# LDAP needs a query for virtual hosts or for resources.
+ANY_RESOURCE = "auth_ldap.queries.resource_access={constant, true}"
 BOTH = ["auth_backends.1=internal", "auth_backends.2=http"]
 
 
@@ -53,7 +53,7 @@ class LoginCase(ManagementCase):
         return ["auth_backends.1=ldap", "auth_ldap.servers.1=127.0.0.1",
                 f"auth_ldap.port={self.slapd.port}",
                 f"auth_ldap.user_dn_pattern=uid=${{username}},{PEOPLE}",
-                ANY_TOPIC]
+                ANY_RESOURCE]
 
     def ctl(self, *words):
         done = subprocess.run([LEVERET, "ctl", "--data-dir", self.broker.data_dir, "-q", *words],

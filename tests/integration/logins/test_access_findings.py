@@ -3,10 +3,10 @@
 import subprocess
 
 from leveret_broker import LEVERET, main
-from login_case import ANY_TOPIC, LoginCase
+from login_case import ANY_RESOURCE, LoginCase
 
 SQS = ("sqs.tcp.ip=127.0.0.1", "sqs.tcp.port=0")
-LDAP = ("auth_backends.1=ldap", "auth_ldap.servers.1=ldap.invalid", ANY_TOPIC)
+LDAP = ("auth_backends.1=ldap", "auth_ldap.servers.1=ldap.invalid", ANY_RESOURCE)
 
 
 class Findings(LoginCase):

@@ -19,7 +19,7 @@ import mqtt_wire
 from certificates import Authority
 from cluster_nodes import OperateCase, PortHolder, hang_up
 from leveret_broker import needs_own_broker
-from login_case import ANY_TOPIC, BOTH, PATIENT, LoginCase
+from login_case import ANY_RESOURCE, BOTH, PATIENT, LoginCase
 from login_decisions import CASES, connect, opens
 from login_services import GROUPS, PEOPLE, HttpService, usual_answer
 from management_api import ManagementCase
@@ -194,6 +194,24 @@ class Http(LoginCase):
         self.done(401, "POST", "/queues/%2F/x-read/peek", {}, **bob)
         self.done(200, "POST", "/queues/%2F/q/move", {"all": True, "to": "x-read"}, **bob)
         self.done(400, "POST", "/queues/%2F/q/move", {"all": True, "to": "x-write"}, **bob)
+
+    def test_a_passive_declaration_asks_for_one_permission_after_the_other(self):
+        self.start(*self.http_service(), *BOTH)
+        channel = self.log_in("bob").channel()
+        for name in ("x-read-write", "x-configure"):
+            self.done(201, "PUT", f"/queues/%2F/{name}", {"durable": True})
+            self.assertEqual(name, channel.queue_declare(name, passive=True).method.queue)
+        with self.assertRaisesRegex(pika.exceptions.ChannelClosedByBroker, "403"):
+            channel.queue_declare("no", passive=True)
+
+    def test_a_dead_letter_policy_must_name_its_queue(self):
+        self.start(*self.http_service(), *BOTH)
+        self.service.answer = lambda kind, fields: (
+            "allow policymaker" if kind == "user" else usual_answer(kind, fields))
+        for status, pattern in ((401, "^q"), (401, "^x-read$"), (201, "^q$")):
+            self.done(status, "PUT", "/policies/%2F/p",
+                      {"pattern": pattern, "definition": {"dead-letter-exchange": "dead"}},
+                      user="bob", password="pw-bob")
 
     def test_the_http_api_needs_the_vhost_for_the_clients_address(self):
         self.start(*self.http_service(), *BOTH)
@@ -460,7 +478,7 @@ class Ldap(LoginCase):
     def test_a_notice_of_disconnection_accepts_no_bind(self):
         server = socket.create_server(("127.0.0.1", 0))
         self.addCleanup(server.close)
-        self.start("auth_backends.1=ldap", "auth_ldap.servers.1=127.0.0.1", ANY_TOPIC,
+        self.start("auth_backends.1=ldap", "auth_ldap.servers.1=127.0.0.1", ANY_RESOURCE,
                    f"auth_ldap.port={server.getsockname()[1]}")
         result = self.in_background(lambda: self.ctl("authenticate_user", "bob", "wrong"))
         with server.accept()[0] as connection:
@@ -486,10 +504,11 @@ class Ldap(LoginCase):
             self.assertEqual("vhost refused", opens(self.broker.port, first + PEOPLE, "pw-bob"))
 
     def test_the_broker_does_not_start_without_a_query(self):
-        settings = [one for one in self.ldap_server() if one != ANY_TOPIC]
-        for chain in ([], ["auth_backends.2=internal"]):
+        settings = [one for one in self.ldap_server() if one != ANY_RESOURCE]
+        for more in ([], ["auth_backends.2=internal"],
+                     ["auth_ldap.queries.topic_access={constant, false}"]):
             with self.assertRaisesRegex(RuntimeError, "vhost_access = {constant, true}"):
-                self.start(*settings, *chain, self.tags)
+                self.start(*settings, *more, self.tags)
         self.start(*settings, "auth_backends.1.authz=internal")
 
     def test_passwords_leave_the_machine_only_with_tls_or_on_request(self):

@@ -175,6 +175,25 @@ class Tokens(TokenCase):
         self.serve_with_key_file("auth_oauth2.additional_issuers.1=own")
         self.is_refused(self.key.token(iss="other"), "issuer is other, expected own")
 
+    def test_a_resource_server_has_its_own_checks(self):
+        self.serve_with_key_file("auth_oauth2.verify_aud=false",
+                                 "auth_oauth2.resource_servers.1.id=rabbitmq",
+                                 "auth_oauth2.resource_servers.1.verify_aud=true",
+                                 "auth_oauth2.resource_servers.1.require_exp=true")
+        self.assertEqual(200, self.code(self.key.token()))
+        self.is_refused(self.key.token(aud="shop"), "audience is shop")
+        self.is_refused(self.key.token(exp=None), "the token has no claim exp")
+
+    def test_a_policy_that_moves_messages_needs_scopes_for_all_that_it_matches(self):
+        self.serve_with_key_file()
+        token = self.key.token(
+            scope="rabbitmq.tag:policymaker rabbitmq.write:*/* rabbitmq.read:*/shop.*/*")
+        for key in ("dead-letter-exchange", "alternate-exchange"):
+            for pattern, statuses in (("^shop", [401]), (r"^shop\.", [201, 204])):
+                answer = self.api(token, "/policies/%2F/p", "PUT",
+                                  {"pattern": pattern, "definition": {key: "x"}})
+                self.assertIn(answer.status, statuses)
+
     def test_checks_can_be_turned_off(self):
         self.serve_with_provider("auth_oauth2.verify_aud=false", "auth_oauth2.verify_issuer=false")
         token = self.key.token(aud="other", iss="other", scope=MANAGER)

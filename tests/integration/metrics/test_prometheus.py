@@ -108,6 +108,9 @@ class Metrics(PrometheusCase):
         detailed = get(self.metrics + "/detailed?family=queue_coarse_metrics&vhost=%2F")
         self.assertIn('rabbitmq_detailed_queue_messages{vhost="/",queue="work"} 2',
                       detailed.splitlines())
+        for name, is_shown in (("work", True), ("other", False)):
+            detailed = get(self.metrics + f"/detailed?family=queue_coarse_metrics&queue={name}")
+            self.assertEqual(is_shown, 'queue="work"' in detailed)
 
     def test_other_addresses_are_not_found(self):
         with self.assertRaises(urllib.error.HTTPError) as refused:

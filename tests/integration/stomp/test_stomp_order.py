@@ -25,12 +25,24 @@ class Order(StompCase):
 
     def test_a_subscription_ends_with_the_permission_for_its_topic(self):
         self.add_user("ann")
-        reader = self.client(login="ann", passcode="pw")
-        self.does(reader, "SUBSCRIBE", {"id": "0", "destination": "/topic/salaries"})
+        channel = self.connect().channel()
+        readers = []
+        for topic, headers in (("salaries", {}), ("salaries", {"x-queue-name": "own"}),
+                               ("salaries", {"x-queue-name": "kept", "durable": "true",
+                                             "auto-delete": "false"}),
+                               ("news", {"x-queue-name": "news"})):
+            readers.append(self.client(login="ann", passcode="pw"))
+            self.does(readers[-1], "SUBSCRIBE",
+                      {"id": "0", "destination": f"/topic/{topic}", **headers})
+        # A binding that another user has made is not part of the subscription.
+        channel.queue_bind("news", "amq.topic", "bulletin")
         self.done(201, "PUT", "/topic-permissions/%2F/ann",
                   {"exchange": "amq.topic", "write": ".*", "read": "^news"})
         self.does(self.client(), "SEND", {"destination": "/topic/salaries"})
-        self.fails(reader.read(), "access_refused")
+        self.does(self.client(), "SEND", {"destination": "/topic/bulletin"}, b"hello")
+        self.assertEqual(b"hello", readers.pop().read().body)
+        for reader in readers:
+            self.fails(reader.read(), "access_refused")
 
 
 if __name__ == "__main__":

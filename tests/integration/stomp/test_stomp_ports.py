@@ -82,6 +82,17 @@ class Limits(StompCase):
         self.broker.await_log("memory is near its limit")
         self.assertTrue(self.connect().is_open)
 
+    def test_the_limits_of_rabbitmq_4_4(self):
+        self.restart_with("stomp.max_connections=1", "stomp.max_prefetch_count=5",
+                          "stomp.max_frame_size_unauthenticated=200")
+        self.connect()
+        self.fails(self.open().login(padding="x" * 200), "Frame too large")
+        client = self.client()
+        for protocol in TRANSPORTS:
+            self.assertIn(b"connection limit (1)", self.open(protocol).login().body)
+        self.assertEqual("ERROR", client.ask("SUBSCRIBE", JOBS | {"prefetch-count": "6"}).command)
+        self.does(client, "SUBSCRIBE", JOBS | {"prefetch-count": "5"})
+
     def test_upgrades_that_are_refused(self):
         self.restart_with("web_stomp.max_connections=1")
         self.client("http/web-stomp")
@@ -131,6 +142,10 @@ class Logins(StompCase):
                                ("http://127.0.0.1.invalid", "ERROR")):
             client = self.open("http/web-stomp", origin=origin)
             self.assertEqual(answer, client.login().command, origin)
+
+    def test_a_forwarded_websocket_is_no_loopback_client(self):
+        client = self.open("http/web-stomp", header=["X-Forwarded-For: 192.0.2.1"])
+        self.assertEqual("ERROR", client.login().command)
 
     def test_frames_in_the_body_of_an_http_request_are_ignored(self):
         client = self.open()

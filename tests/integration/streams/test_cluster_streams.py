@@ -45,19 +45,22 @@ class ClusterStreams(OperateCase):
         return rows
 
     def test_a_reader_continues_through_a_failover_and_a_restart(self):
+        def offsets(first, end):
+            return list(range(10**12 + first, 10**12 + end))
+
         cluster = self.cluster(replicate=None)
-        declare(self.connect(cluster.nodes[0]))
+        declare(self.connect(cluster.nodes[0]), arguments={"x-stream-initial-offset": 10**12})
         leader = self.writer(cluster)
         one, other = self.others(cluster, leader)
         publisher = self.connect(one)
-        append(publisher, range(200))
+        append(publisher, offsets(0, 200))
         reader = Reader(self.connect(other), "first", TRACKED, tag="billing", prefetch=10)
-        self.assertEqual(list(range(50)), reader.numbers(50))
+        self.assertEqual(offsets(0, 50), reader.numbers(50))
 
         leader.broker.kill()
-        self.assertEqual(list(range(50, 200)), reader.numbers(150))
-        append(publisher, range(200, 300))
-        self.assertEqual(list(range(200, 250)), reader.numbers(50))
+        self.assertEqual(offsets(50, 200), reader.numbers(150))
+        append(publisher, offsets(200, 300))
+        self.assertEqual(offsets(200, 250), reader.numbers(50))
         for node in (one, other):
             await_true(lambda node=node: self.rows(node, "list_consumers", "offset_lag")
                        == [{"offset_lag": 40}], node.log)
@@ -67,21 +70,21 @@ class ClusterStreams(OperateCase):
         leader.await_ready()
         self.writer(cluster)
         for node in cluster.nodes:
-            self.assertEqual([250], [row["tracking_value"]
-                                     for row in self.rows(node, "list_stream_tracking", "s")])
+            self.assertEqual(offsets(250, 251), [
+                row["tracking_value"] for row in self.rows(node, "list_stream_tracking", "s")])
         cluster.kill()
         cluster.start()
         cluster.await_ready()
         reader = Reader(self.connect(leader), "first", TRACKED, tag="billing")
-        self.assertEqual(list(range(250, 300)), reader.numbers(50))
+        self.assertEqual(offsets(250, 300), reader.numbers(50))
 
         follower = self.others(cluster, self.writer(cluster))[0]
         self.ctl(follower, "backup", str(self.directory / "copy"))
         copy = Broker(self.directory / "copy").start()
         self.addCleanup(copy.kill)
         with pika.BlockingConnection(pika.URLParameters(copy.url)) as connection:
-            append(connection, [300])
-            self.assertEqual(list(range(301)), Reader(connection, "first").numbers(301))
+            append(connection, offsets(300, 301))
+            self.assertEqual(offsets(0, 301), Reader(connection, "first").numbers(301))
 
     def test_retention_frees_the_disk_of_every_replica(self):
         cluster = self.cluster(replicate=None)

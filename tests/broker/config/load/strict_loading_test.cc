@@ -104,10 +104,10 @@ TEST_F(StrictLoading, ARestrictionThatTheBrokerLacksIsRefused) {
     for (const std::string key :
          {"trust_store.directory",
           "web_mqtt.allow_origins.1",
-          "mqtt.max_connections",
-          "management.tcp.max_connections",
+          "mqtt.retained_message_store.max_messages",
+          "web_stomp.strict_origin_validation",
           "ssl_options.cacerts.1",
-          "auth_oauth2.resource_servers.a.require_exp",
+          "auth_oauth2.resource_servers.a.scope_pattern_syntax",
           "auth_ldap.ssl_options.crl_check",
           "cluster_formation.etcd.ssl_options.crl_check",
           "amqp_client.ssl_options.versions.1",

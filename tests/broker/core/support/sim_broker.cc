@@ -1,5 +1,6 @@
 #include "tests/broker/core/support/sim_broker.h"
 
+#include "broker/auth/internal_backend.h"
 #include "protocol/amqp/method_frame.h"
 
 #include <gtest/gtest.h>
