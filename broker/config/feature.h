@@ -66,6 +66,10 @@ struct Feature {
     Result<std::vector<Setting>> (*finish_config)(const Config& config) = nullptr;
     /// Prepares what its service needs from the finished configuration, and adds its warnings.
     Result<void> (*compile_config)(Config& config) = nullptr;
+    /// Returns why an import must not store the JSON `value` in this parameter, or an empty string.
+    /// It is called for the parameters of all components.
+    std::string (*fault_in_parameter)(
+        std::string_view component, std::string_view name, std::string_view value) = nullptr;
     /// Adapts the configuration to a test broker. Other machines can reach one that `is_exposed`.
     void (*adapt_to_tests)(Config& config, bool is_exposed) = nullptr;
 

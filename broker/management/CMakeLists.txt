@@ -3,7 +3,7 @@
 # Definitions in RabbitMQ's JSON form.
 leveret_library(leveret_definitions COLD CORE_HEADERS
     SOURCES json/admin_operations.cc json/definitions.cc json/global_parameters.cc json/json_file.cc json/json_values.cc json/link_parameters.cc json/table_json.cc json/write_definitions.cc
-    LIBRARIES leveret_core leveret_auth leveret_links leveret_outbound Boost::json)
+    LIBRARIES leveret_core leveret_auth leveret_config leveret_links leveret_outbound Boost::json)
 
 leveret_library(leveret_management COLD CORE_HEADERS
     SOURCES

@@ -70,6 +70,9 @@ constinit const Feature kSqsFeature{
     .has_http_ports = true,
     .key_rules = [] { return std::span<const KeyRule>(kSqsKeyRules); },
     .finish_config = finish_sqs_config,
+#ifndef LEVERET_WITHOUT_SQS
+    .fault_in_parameter = fault_in_sqs_parameter,
+#endif
     .adapt_to_tests = adapt_sqs_to_tests,
     .verbs = [] { return std::span<const CtlVerb>(kSqsVerbs); },
 #ifndef LEVERET_WITHOUT_SQS

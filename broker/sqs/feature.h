@@ -19,5 +19,7 @@ struct SqsConfig {
 extern const Feature kSqsFeature;
 std::unique_ptr<Service> make_sqs_server(NodeContext& node);
 std::vector<std::span<const Endpoint>> sqs_socket_routes();
+std::string fault_in_sqs_parameter(
+    std::string_view component, std::string_view name, std::string_view value);
 
 }  // namespace lvt::broker

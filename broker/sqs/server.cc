@@ -1,10 +1,16 @@
 #include "broker/sqs/server.h"
 
 #include "broker/auth/public_password.h"
+#include "broker/core/topology/vhost_parameter.h"
 #include "broker/management/api/management_api.h"
+#include "broker/sqs/auth/access_policy.h"
 #include "broker/sqs/feature.h"
+#include "broker/sqs/queues/queue_notes.h"
 #include "broker/sqs/wire/peer_message.h"
 #include "protocol/base/json_fields.h"
+#include "protocol/base/log_text.h"
+
+#include <fmt/format.h>
 
 #include <utility>
 
@@ -36,6 +42,21 @@ constexpr Endpoint kSqsKeyRoutes[] = {
 };
 
 }  // namespace
+
+std::string fault_in_sqs_parameter(
+    std::string_view component, std::string_view name, std::string_view value) {
+    if (component != kSqsQueueComponent) return {};
+    const auto about_queue = [name](std::string_view why) {
+        return log_text(fmt::format("SQS queue '{}': {}", name, why), kLogLineMax);
+    };
+    if (!sqs::has_form_of_notes(value))
+        return about_queue("the value must be an object with the objects 'attributes' and 'tags'");
+    const sqs::QueueNotes notes = sqs::read_notes(value).value();
+    if (const auto fault = sqs::fault_of(notes.attributes, sqs::is_fifo(name)))
+        return about_queue(fault->message);
+    const auto grants = sqs::read_policy(notes.text("Policy"), name);
+    return grants.has_error() ? about_queue(grants.error().message) : std::string();
+}
 
 std::vector<std::span<const Endpoint>> sqs_socket_routes() { return {kSqsKeyRoutes}; }
 

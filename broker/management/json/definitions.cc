@@ -1,6 +1,7 @@
 #include "broker/management/json/definitions.h"
 
 #include "broker/auth/password_hash.h"
+#include "broker/config/feature.h"
 #include "broker/core/api/tables.h"
 #include "broker/core/definitions/vhost_protection.h"
 #include "broker/core/topology/policy.h"
@@ -365,7 +366,13 @@ private:
         if (component != kAccessKeyComponent && component != kSqsQueueComponent)
             note(fmt::format(
                 "parameter '{}' of {} is kept, but does nothing here", parameter.name, component));
-        add(PutGlobalParameter{std::move(*name), json::serialize(*value)});
+        Bytes stored = json::serialize(*value);
+        for (const Feature* const one : features()) {
+            if (!one->fault_in_parameter) continue;
+            const std::string fault = one->fault_in_parameter(component, parameter.name, stored);
+            if (!fault.empty()) throw Fault{fmt::format("{}: {}", item.where(), fault)};
+        }
+        add(PutGlobalParameter{std::move(*name), std::move(stored)});
     }
 
     void exchange(const Item& item) {

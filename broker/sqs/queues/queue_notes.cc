@@ -151,7 +151,7 @@ Bytes parameter_name(ByteView vhost, ByteView queue) {
 std::int64_t QueueNotes::number(ByteView attribute) const {
     const auto found = attributes.find(attribute);
     const AttributeRule& rule = *find_rule(attribute);
-    // A definitions file may have set an invalid value.
+    // Stored notes may have an invalid value.
     const bool is_set = found != attributes.end() && is_valid(rule, found->second);
     return parse_number<std::int64_t>(is_set ? ByteView(found->second) : rule.fallback).value_or(0);
 }
@@ -204,6 +204,17 @@ ByteView stored_notes(const broker::Topology& topology, ByteView vhost, ByteView
 std::optional<QueueNotes> find_notes(
     const broker::Topology& topology, ByteView vhost, ByteView queue) {
     return read_notes(stored_notes(topology, vhost, queue));
+}
+
+bool has_form_of_notes(ByteView stored) {
+    boost::system::error_code error;
+    const json::value value = json::parse(stored, error);
+    const auto is_known = [](const json::key_value_pair& field) {
+        if (field.key() == "created" || field.key() == "modified") return true;
+        return (field.key() == "attributes" || field.key() == "tags") &&
+               (field.value().is_object() || field.value().is_null());
+    };
+    return value.is_object() && std::ranges::all_of(value.get_object(), is_known);
 }
 
 std::optional<QueueNotes> read_notes(ByteView stored) {

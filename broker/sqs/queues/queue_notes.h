@@ -44,6 +44,8 @@ struct Redrive {
 /// Returns the notes as JSON, or an empty string. The view is valid until the topology changes.
 [[nodiscard]] ByteView stored_notes(
     const broker::Topology& topology, ByteView vhost, ByteView queue);
+/// Returns false if read_notes() would pass over a part of the JSON, such as a misspelt field.
+[[nodiscard]] bool has_form_of_notes(ByteView stored);
 /// Returns nothing unless `stored` is a JSON object.
 [[nodiscard]] std::optional<QueueNotes> read_notes(ByteView stored);
 /// Returns nothing for a queue that no SQS client has created or changed.
