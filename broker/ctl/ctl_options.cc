@@ -16,6 +16,8 @@
 namespace lvt::broker {
 namespace {
 
+using namespace std::string_literals;
+
 std::string program_name(const char* argv0) {
     const std::string name = std::filesystem::path{argv0}.filename().string();
     return name.starts_with("rabbitmq") ? name : "leveret ctl";
@@ -211,6 +213,8 @@ Result<CtlOptions> parse_with(
         options.verb = maintenance ? kMaintenanceVerb : words.front();
         options.args.assign(words.begin() + 1, words.end());
     }
+    if (words.empty() && std::erase(options.invalid, std::pair("--version"s, ""s)) > 0)
+        options.verb = "version";
     options.table_headers = !no_headers && !options.silent;
     LVT_TRY_ASSIGN(options.formatter, formatter_of(formatter));
     if (!timeout.empty()) {

@@ -209,7 +209,8 @@ int run_ctl(int argc, const char* const* argv, std::ostream& out, std::ostream& 
         print_usage(err, options.program);
         return kExitUsage;
     }
-    if (options.program == "rabbitmq-plugins" && options.verb != "help")
+    const bool is_common = options.verb == "help" || options.verb == "version";
+    if (options.program == "rabbitmq-plugins" && !is_common)
         return run_plugins(options, out, err);
     const CtlVerb* const verb = find_verb(options.verb);
     if (!verb) return unknown_verb(err, options);
