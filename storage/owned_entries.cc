@@ -62,6 +62,7 @@ constexpr auto kTopEntries = std::to_array<EntryRule>({
     {"recover.new", EntryShape::file, EntryRole::bookkeeping, "recover_cluster"},
     {"backup-gaps", EntryShape::file, EntryRole::bookkeeping, "{\"queues\""},
     {"backup-gaps.new", EntryShape::file, EntryRole::bookkeeping, "{\"queues\""},
+    {"links-origin", EntryShape::file, EntryRole::bookkeeping, "leveret origin"},
     {"drain-*.moved", EntryShape::file, EntryRole::bookkeeping, "LVTMOVE1"},
     {"reset", EntryShape::empty_file, EntryRole::reset_marks},
     {"PROTOCOLS", EntryShape::file, EntryRole::reset_marks},

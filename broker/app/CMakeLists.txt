@@ -29,6 +29,7 @@ add_library(leveret_app STATIC
     test_broker/test_nodes.cc
     test_broker/test_server.cc
     test_broker/test_settings.cc
+    services/directory_origin.cc
     services/link_service.cc
     services/management_server.cc
     services/prometheus_server.cc
@@ -142,6 +143,7 @@ add_executable(leveret
     process/scratch_store.cc
     process/serve.cc
     process/test_command.cc
+    process/tls_faults.cc
     process/verify_backup.cc)
 leveret_optional(leveret KIT "test_command|/kit_")
 target_include_directories(leveret PRIVATE ${PROJECT_SOURCE_DIR})

@@ -20,6 +20,7 @@ leveret_library(leveret_config COLD
         syntax/erlang_parser.cc
         syntax/erlang_writer.cc
         load/erlang_terms.cc
+        load/faults.cc
         load/file_settings.cc
         load/image.cc
         load/implied_settings.cc
@@ -34,6 +35,7 @@ leveret_library(leveret_config COLD
         load/oauth_terms.cc
         load/overrides.cc
         feature.cc
+        load/parts.cc
         load/plugins.cc
         host/port_owner.cc
         keys/prometheus_key_rules.cc

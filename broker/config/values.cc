@@ -150,7 +150,7 @@ Expected parse_listen_address(std::string_view text, ListenAddress& out) {
         std::string_view host = text.substr(0, colon);
         if (host.size() > 2 && host.front() == '[' && host.back() == ']')
             host = host.substr(1, host.size() - 2);
-        address.host = host;
+        address.host = host == "localhost" ? "127.0.0.1" : host;
         if (!is_address(address.host)) return expected;
         text.remove_prefix(colon + 1);
     }

@@ -84,7 +84,8 @@ std::string SettingReader::sentence_about(const std::string& name, const std::st
 }
 
 void SettingReader::reject(const std::string& name, const std::string& why) {
-    if (mistake_.empty()) mistake_ = sentence_about(name, why);
+    if (!rejected_.insert(name).second) return;
+    mistakes_ += (mistakes_.empty() ? "" : "\n") + sentence_about(name, why);
 }
 
 void SettingReader::warn(const std::string& name, const std::string& what) {
@@ -92,7 +93,7 @@ void SettingReader::warn(const std::string& name, const std::string& what) {
 }
 
 Result<void> SettingReader::finish() const {
-    if (!mistake_.empty()) return Error{ErrorKind::invalid, mistake_};
+    if (!mistakes_.empty()) return Error{ErrorKind::invalid, mistakes_};
     for (const auto& [key, setting] : source_.settings) {
         if (key.starts_with(prefix_) && !read_.contains(key))
             source_.warnings.push_back(fmt::format("{}: {} has no effect", setting.source, key));

@@ -1,4 +1,4 @@
-// SettingReader reads the keys of one backend, and keeps the first mistake.
+// SettingReader reads the keys of one backend, and keeps the first mistake of each.
 #pragma once
 
 #include "broker/config/login_config.h"
@@ -40,7 +40,7 @@ public:
     /// Records a mistake. `why` must not contain a secret.
     void reject(const std::string& name, const std::string& why);
     void warn(const std::string& name, const std::string& what);
-    /// Returns the first mistake as `invalid`. Otherwise it warns of the keys that were not read.
+    /// Fails with one line per mistake. Otherwise it warns of the keys that were not read.
     [[nodiscard]] Result<void> finish() const;
 
 private:
@@ -51,7 +51,8 @@ private:
     const SettingSource& source_;
     const std::string prefix_;
     std::set<std::string> read_;
-    std::string mistake_;
+    std::set<std::string> rejected_;
+    std::string mistakes_;
 };
 
 }  // namespace lvt::broker

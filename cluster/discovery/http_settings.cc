@@ -77,18 +77,17 @@ Result<ClientTls> tls_options(const Settings& settings) {
                     std::generic_category().message(errno))};
     }
     const std::vector<std::string> versions = settings.list("versions");
-    for (const std::string& version : versions)
-        if (version != "tlsv1.2" && version != "tlsv1.3")
-            return Error{
-                ErrorKind::invalid,
-                fmt::format(
-                    "{}: expected tlsv1.2 or tlsv1.3, got '{}'",
-                    settings.key("versions.$"),
-                    version)};
-    if (!versions.empty() && !std::ranges::contains(versions, "tlsv1.2"))
-        out.version_min = TLS1_3_VERSION;
-    if (!versions.empty() && !std::ranges::contains(versions, "tlsv1.3"))
-        out.version_max = TLS1_2_VERSION;
+    const bool allows_1_2 = versions.empty() || std::ranges::contains(versions, "tlsv1.2");
+    const bool allows_1_3 = versions.empty() || std::ranges::contains(versions, "tlsv1.3");
+    if (!allows_1_2 && !allows_1_3)
+        return Error{
+            ErrorKind::invalid,
+            fmt::format(
+                "{}: expected tlsv1.2 or tlsv1.3, got '{}'",
+                settings.key("versions.$"),
+                versions.front())};
+    if (!allows_1_2) out.version_min = TLS1_3_VERSION;
+    if (!allows_1_3) out.version_max = TLS1_2_VERSION;
     return out;
 }
 

@@ -4,8 +4,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <cerrno>
+#include <cstdlib>
 #include <system_error>
 
 namespace lvt::broker {
@@ -24,7 +26,9 @@ int exit_code_of_child(int released, pid_t child) {
     int status = 0;
     while (::waitpid(child, &status, 0) < 0 && errno == EINTR) {
     }
-    return WIFEXITED(status) ? WEXITSTATUS(status) : kSignalled + WTERMSIG(status);
+    if (!WIFEXITED(status)) return kSignalled + WTERMSIG(status);
+    // A broker that is stopped during its start exits with 0, but has not started.
+    return std::max(WEXITSTATUS(status), EXIT_FAILURE);
 }
 
 }  // namespace

@@ -5,6 +5,8 @@
 #include "broker/app/process/access_findings.h"
 #include "broker/app/process/finding.h"
 #include "broker/app/process/scratch_directory.h"
+#include "broker/app/process/tls_faults.h"
+#include "broker/app/services/directory_origin.h"
 #include "broker/config/budgets.h"
 #include "broker/config/config.h"
 #include "broker/config/feature.h"
@@ -433,6 +435,10 @@ void examine_settings(const Config& config, bool binds_free_ports, std::vector<F
     if (!config.log.file.empty() && config.log.file_level)
         findings.push_back(examine_log_file(config.log.file));
     findings.push_back(examine_start(options));
+    std::vector<std::string> faults{findings.back().text};
+    if (is_problem(findings.back())) add_tls_faults(config, faults);
+    for (std::string& one : std::span(faults).subspan(1))
+        findings.push_back({FindingKind::problem, std::move(one)});
     if (!config.load_definitions.empty()) findings.push_back(examine_definitions(options));
 }
 
@@ -445,6 +451,37 @@ std::vector<std::string> faults_of_start(const Config& config) {
     for (const Finding& one : findings)
         if (is_problem(one)) faults.push_back(one.text);
     return faults;
+}
+
+void add_faults_of_files(const Config& config, std::vector<std::string>& faults) {
+    add_tls_faults(config, faults);
+    const auto add = [&faults](const Finding& finding) {
+        // The start words its error differently, but names the same key or file first.
+        const std::string subject = finding.text.substr(0, finding.text.find(' '));
+        const auto names_it = [&](const std::string& one) { return one.starts_with(subject); };
+        if (is_problem(finding) && std::ranges::none_of(faults, names_it))
+            faults.push_back(finding.text);
+    };
+    if (!config.log.file.empty() && config.log.file_level) {
+        Finding finding = examine_log_file(config.log.file);
+        finding.text = with_source({ErrorKind::invalid, finding.text}, config.settings).message;
+        add(finding);
+    }
+    if (config.load_definitions.empty()) return;
+    NullLogSink nowhere;
+    const SystemClock clock;
+    RecentLog log(nowhere, clock);
+    add(examine_definitions({.config = config, .log = &log}));
+}
+
+bool waits_for_peers(const Config& config) {
+    const auto names_peers = [](const auto& one) {
+        return one.first == "cluster_formation.peer_discovery_backend" ||
+               one.first.starts_with("cluster_formation.classic_config.nodes");
+    };
+    return wants_cluster(config) &&
+           (config.target_cluster_size > 1 || has_other_members(config.data_dir) ||
+            std::ranges::any_of(config.cluster_formation, names_peers));
 }
 
 std::vector<Finding> examine(const Config& config, bool isolated) {
@@ -464,10 +501,11 @@ std::vector<Finding> examine(const Config& config, bool isolated) {
     examine_settings(config, runs, findings);
     examine_loopback_users(config, findings);
     if (!config.data_dir.empty()) findings.push_back(examine_data_directory(config));
-    if (isolated && !wants_cluster(config) && holds_data(config.data_dir))
+    if (isolated && !wants_cluster(config) && may_be_copy(config.data_dir))
         findings.push_back(
             {FindingKind::warning,
-             "with --isolated, stored shovels and federation links wait until you restart them"});
+             "with --isolated, the shovels and federation links of a copied data directory wait "
+             "until you restart them"});
     if (!config.data_dir.empty() && has_other_members(config.data_dir))
         findings.push_back(examine_members(config));
     if (runs) examine_running_definitions(config, findings);

@@ -35,38 +35,34 @@ constexpr int kMappedFrom = 4 * 1024 * 1024;
 constexpr int kTrimmedFrom = 8 * 1024 * 1024;
 
 int print_config(const lvt::broker::CommandLine& line) {
-    const auto config = lvt::broker::load_process_config(line.arguments);
-    if (config.has_error()) {
-        fmt::print(stderr, "leveret: {}\n", config.error().message);
-        return lvt::broker::kConfigExitCode;
-    }
-    for (const std::string& warning : config->warnings)
-        fmt::print(stderr, "leveret: {}\n", warning);
-    fmt::print("{}", lvt::broker::format_settings(*config, line.json));
+    const auto [config, mistakes] = lvt::broker::check_process_config(line.arguments);
+    if (!mistakes.empty()) return lvt::broker::print_faults(mistakes);
+    for (const std::string& warning : config.warnings) fmt::print(stderr, "leveret: {}\n", warning);
+    fmt::print("{}", lvt::broker::format_settings(config, line.json));
     // The settings come first, because the image's entry point needs them before their files exist.
-    const std::vector<std::string> faults = lvt::broker::faults_of_start(*config);
+    const std::vector<std::string> faults = lvt::broker::faults_of_start(config);
     for (const std::string& fault : faults)
         fmt::print(stderr, "leveret: the start would fail: {}\n", fault);
     return faults.empty() ? 0 : lvt::broker::kConfigExitCode;
 }
 
 int run_doctor(const lvt::broker::CommandLine& line) {
-    const auto config = lvt::broker::load_process_config(line.arguments);
-    if (config.has_error())
-        return lvt::broker::report({{lvt::broker::Finding::Kind::problem, config.error().message}});
-    return lvt::broker::report(lvt::broker::examine(*config, line.arguments.isolated));
+    const auto [config, faults] = lvt::broker::check_process_config(line.arguments);
+    if (faults.empty())
+        return lvt::broker::report(lvt::broker::examine(config, line.arguments.isolated));
+    std::vector<lvt::broker::Finding> findings;
+    for (const std::string& fault : faults)
+        findings.push_back({lvt::broker::Finding::Kind::problem, fault});
+    return lvt::broker::report(findings);
 }
 
 /// Prints one path per line. With --data-dir, the configuration is not read.
 int print_files(const lvt::broker::CommandLine& line) {
     std::optional<std::filesystem::path> directory = line.arguments.data_dir;
     if (!directory) {
-        const auto config = lvt::broker::load_process_config(line.arguments);
-        if (config.has_error()) {
-            fmt::print(stderr, "leveret: {}\n", config.error().message);
-            return lvt::broker::kConfigExitCode;
-        }
-        directory = config->data_dir;
+        const auto [config, faults] = lvt::broker::check_process_config(line.arguments);
+        if (!faults.empty()) return lvt::broker::print_faults(faults);
+        directory = config.data_dir;
     }
     const auto names = lvt::storage::OwnedEntries(*directory).list();
     if (names.has_error()) {

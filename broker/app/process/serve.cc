@@ -2,6 +2,7 @@
 
 #include "broker/app/application.h"
 #include "broker/app/process/background.h"
+#include "broker/app/process/doctor.h"
 #include "broker/app/process/main_loop.h"
 #include "broker/app/process/pid_file.h"
 #include "broker/app/process/spdlog_sink.h"
@@ -54,9 +55,25 @@ constexpr int kFailedExitCode = 1;
 constexpr int kInternalErrorExitCode = 70;
 
 // Not fmt::print, which throws where the stream cannot be written: a full volume, a terminal that has gone.
-int complain(const Error& error) {
-    std::fputs(fmt::format("leveret: {}\n", log_text(error.message, kLogLineMax)).c_str(), stderr);
+void print_error(std::string_view text) {
+    std::fputs(fmt::format("leveret: {}\n", log_text(text, kLogLineMax)).c_str(), stderr);
+}
+
+/// A start ends at its first error. If the configuration is at fault, this looks for further ones.
+int complain(const Error& error, const Config& config) {
+    std::vector<std::string> faults{with_source(error, config.settings).message};
+    if (error.kind == ErrorKind::invalid) add_faults_of_files(config, faults);
+    std::ranges::for_each(faults, print_error);
     return exit_code_of(error);
+}
+
+ConfigSources sources_of(const ConfigArguments& arguments) {
+    ConfigSources sources = arguments.isolated ? ConfigSources{} : process_sources(arguments.file);
+    if (arguments.isolated && arguments.file) sources.files.push_back(*arguments.file);
+    sources.ephemeral = arguments.ephemeral;
+    sources.set = arguments.set;
+    if (arguments.data_dir) sources.set.emplace_back("data_dir", arguments.data_dir->string());
+    return sources;
 }
 
 /// Counts the plugins that RabbitMQ would run for the HTTP API and the metrics. Testcontainers for
@@ -124,6 +141,8 @@ Ended serve_once(
     std::atomic<bool> rejoin{false};
     options.on_fatal = [&](const Error& error) {
         exit_code = exit_code_of(error);
+        // The log may go to a file. Once the caller has returned, this goes to /dev/null.
+        if (arguments.detached) print_error(error.message);
         if (!rejoin) main_loop.request_stop();
     };
     options.on_rejoin_requested = [&] {
@@ -139,16 +158,22 @@ Ended serve_once(
         restart = true;
         main_loop.request_stop();
     };
+    // The caller may start the other nodes only after this one.
+    const bool releases_early = arguments.detached && waits_for_peers(config);
     Result<std::unique_ptr<Application>> application = Application::start(options);
-    if (application.has_error())
-        return {complain(with_source(application.error(), config.settings))};
-    background.release_caller();
+    if (application.has_error()) return {complain(application.error(), config)};
+    if (releases_early) background.release_caller();
 
     main_loop.wait_for_stop(
-        [&] { announce(**application, recent_log); },
+        [&] {
+            background.release_caller();
+            announce(**application, recent_log);
+        },
         [&] {
             // The other nodes may be started only when `systemctl start` has returned on this one.
-            if (wants_cluster(config)) notify_service_manager("READY=1");
+            if (!wants_cluster(config)) return;
+            notify_service_manager("READY=1");
+            background.release_caller();
         });
     const bool rejoins = rejoin;
     if (!restart && !rejoins) notify_service_manager("STOPPING=1");
@@ -168,45 +193,54 @@ int exit_code_of(const Error& error) {
 }
 
 Result<Config> load_process_config(const ConfigArguments& arguments) {
-    ConfigSources sources = arguments.isolated ? ConfigSources{} : process_sources(arguments.file);
-    if (arguments.isolated && arguments.file) sources.files.push_back(*arguments.file);
-    sources.ephemeral = arguments.ephemeral;
-    sources.set = arguments.set;
-    if (arguments.data_dir) sources.set.emplace_back("data_dir", arguments.data_dir->string());
-    return load_config(sources);
+    return load_config(sources_of(arguments));
+}
+
+CheckedConfig check_process_config(const ConfigArguments& arguments) {
+    CheckedConfig checked = check_config(sources_of(arguments));
+    if (!checked.faults.empty()) add_faults_of_files(checked.config, checked.faults);
+    return checked;
+}
+
+int print_faults(const std::vector<std::string>& faults) {
+    std::ranges::for_each(faults, print_error);
+    return kConfigExitCode;
 }
 
 int run_serve(const ConfigArguments& arguments) {
     if (arguments.until_input_ends && (::fcntl(STDIN_FILENO, F_GETFL) & O_ACCMODE) == O_WRONLY)
-        return complain({ErrorKind::invalid, "--until-stdin-ends: standard input is not open"});
+        return print_faults({"--until-stdin-ends: standard input is not open"});
     Background background;
     if (arguments.detached)
         if (const std::optional<int> code = background.begin()) return *code;
-    Result<Config> config = load_process_config(arguments);
-    if (config.has_error()) return complain(config.error());
-    Result<std::unique_ptr<SpdlogSink>> log = SpdlogSink::open(config->log);
-    if (log.has_error()) return complain(with_source(log.error(), config->settings));
+    auto [config, faults] = check_process_config(arguments);
+    // A member imports its definitions only after the caller has returned.
+    if (faults.empty() && arguments.detached && wants_cluster(config))
+        add_faults_of_files(config, faults);
+    if (!faults.empty()) return print_faults(faults);
+    Result<std::unique_ptr<SpdlogSink>> log = SpdlogSink::open(config.log);
+    if (log.has_error()) return complain(log.error(), config);
     const SystemClock clock;
     RecentLog recent_log(**log, clock);
-    describe(*config, recent_log);
-    for (const std::string& line : config->warnings) recent_log.write(LogLevel::warning, line);
+    describe(config, recent_log);
+    for (const std::string& line : config.warnings) recent_log.write(LogLevel::warning, line);
     // The tests of Testcontainers' modules look for this line of RabbitMQ's log.
-    for (const std::filesystem::path& file : config->files)
+    for (const std::filesystem::path& file : config.files)
         recent_log.log(LogLevel::info, "config file(s) : {}", file.string());
 
-    const PidFile pid_file(config->pid_file, recent_log);
+    const PidFile pid_file(config.pid_file, recent_log);
     MainLoop main_loop(
         arguments.until_input_ends ? STDIN_FILENO : -1, [&log] { (*log)->reopen(); });
     for (bool app_stopped = false;;) {
         const Ended ended =
-            serve_once(*config, arguments, **log, recent_log, app_stopped, main_loop, background);
+            serve_once(config, arguments, **log, recent_log, app_stopped, main_loop, background);
         if (ended.exit_code != 0) pid_file.restore();
         if (!ended.restart) return ended.exit_code;
         app_stopped = !ended.rejoin;
         // A reset makes a standalone node blank, and a blank node with a secret listens for peers.
-        if (wants_cluster(*config)) continue;
+        if (wants_cluster(config)) continue;
         Result<Config> again = load_process_config(arguments);
-        if (again.has_value() && again->cluster_listener_is_implied) config = std::move(again);
+        if (again.has_value() && again->cluster_listener_is_implied) config = std::move(*again);
     }
 }
 

@@ -1,6 +1,7 @@
 // LinkService runs a node's shovels and federation links.
+#include "broker/app/services/directory_origin.h"
 #include "broker/app/services/features.h"
-#include "broker/config/host/data_dir.h"
+#include "broker/core/definitions/link_records.h"
 #include "broker/links/link_kinds.h"
 #include "broker/links/runtime/link_supervisor.h"
 #include "broker/management/json/global_parameters.h"
@@ -41,7 +42,9 @@ LinkMembers link_members(const ClusterStatus& status, cluster::NodeId self, bool
 class LinkService final : public Service {
 public:
     explicit LinkService(NodeContext& node)
-        : node_(node), has_earlier_data_(holds_data(node.config.data_dir)) {}
+        : node_(node),
+          inspects_copy_(
+              node.options.isolated && !node.member && may_be_copy(node.config.data_dir)) {}
 
     void attach() override {
         const Config& config = node_.config;
@@ -52,7 +55,7 @@ public:
             return std::max(config.memory_limit_bytes, node_.watch->memory_limit_bytes());
         };
         identity_ = broker_identity(config);
-        parts.inspects_backup = node_.options.isolated && !node_.member && has_earlier_data_;
+        parts.inspects_backup = inspects_copy_;
         parts.plan = [this, &core = *node_.core, &config, watermark = parts.watermark] {
             return plan_links(
                 {core.topology(),
@@ -87,7 +90,12 @@ public:
     }
 
     void suspend() override { links_->stop(); }
-    void on_change() override { links_->check(); }
+    void on_change() override {
+        links_->check();
+        if (!needs_mark_ || !has_link_records(node_.core->topology())) return;
+        needs_mark_ = false;
+        mark_as_original(node_.config.data_dir);
+    }
     bool is_winding_down() const override { return !links_->is_idle(); }
 
 private:
@@ -123,8 +131,8 @@ private:
     }
 
     NodeContext& node_;
-    /// Nothing tells a copy of a data directory from its original.
-    const bool has_earlier_data_;
+    const bool inspects_copy_;
+    bool needs_mark_ = !inspects_copy_ && !node_.member;
     BrokerIdentity identity_;
     std::unique_ptr<LinkSupervisor> links_;
 };

@@ -36,15 +36,25 @@ constexpr RenamedTerm kRenamed[] = {
     {"rabbit.log.categories.", "log."},
     {"rabbit.definitions.local_path", "definitions.local.path"},
     {"rabbit.definitions.hashing.use_hashing", "definitions.skip_if_unchanged"},
+    {"rabbit.definitions.url", "definitions.https.url"},
+    {"rabbit.definitions.ssl_options", "definitions.tls"},
+    {"rabbit.classic_queues_enabled", "queue_types.classic.enabled"},
+    {"rabbit.quorum_queues_enabled", "queue_types.quorum.enabled"},
+    {"rabbit.stream_queues_enabled", "queue_types.stream.enabled"},
+    {"rabbit.local_random_exchange_enabled", "exchange_types.local_random.enabled"},
+    {"rabbit.quorum_relaxed_", "quorum_queue.property_equivalence.relaxed_"},
     {"rabbit.autocluster.", "cluster_formation."},
     {"rabbit.cluster_formation.peer_discovery_", "cluster_formation."},
     {"rabbit.cluster_formation.peer_discovery_backend", "cluster_formation.peer_discovery_backend"},
     {"rabbit.cluster_formation.node_cleanup.cleanup_", "cluster_formation.node_cleanup."},
+    {"rabbit.cluster_formation.perform_registration", "cluster_formation.registration.enabled"},
+    {"rabbit.cluster_formation.peer_discovery_k8s.ssl_options", "cluster_formation.k8s.tls"},
     {"rabbitmq_management.", "management."},
     {"rabbitmq_management.tcp_config", "management.tcp"},
     {"rabbitmq_management.tcp_config.cowboy_opts", "management.tcp"},
     {"rabbitmq_management.ssl_config", "management.ssl"},
     {"rabbitmq_management.ssl_config.cowboy_opts", "management.ssl"},
+    {"rabbitmq_management.ssl_config.ssl_opts", "management.ssl"},
     {"rabbitmq_management.listener.cowboy_opts", "management.listener.server"},
     {"rabbitmq_management.cors_", "management.cors."},
     {"rabbitmq_management.disable_management_stats", "management.disable_stats"},
@@ -64,6 +74,7 @@ constexpr RenamedTerm kRenamed[] = {
     {"rabbitmq_prometheus.tcp_config", "prometheus.tcp"},
     {"rabbitmq_prometheus.tcp_config.cowboy_opts", "prometheus.tcp"},
     {"rabbitmq_prometheus.ssl_config", "prometheus.ssl"},
+    {"rabbitmq_prometheus.ssl_config.ssl_opts", "prometheus.ssl"},
     {"rabbitmq_stream.", "stream."},
     {"rabbitmq_amqp1_0.", "amqp1_0."},
     {"rabbitmq_auth_backend_cache.", "auth_cache."},
@@ -83,6 +94,9 @@ constexpr RenamedTerm kRenamed[] = {
     {"rabbitmq_shovel.", "shovel."},
     {"rabbitmq_tracing.", "tracing."},
     {"rabbitmq_aws.", "aws."},
+    {"rabbitmq_aws.aws_", "aws."},
+    {"ssl.versions", "ssl.versions"},
+    {"ssl.protocol_version", "ssl.versions"},
     {"amqp_client.", "amqp_client."},
     {"amqp10_client.", "amqp10_client."},
     {"ra.", "raft."},
@@ -97,6 +111,17 @@ constexpr RenamedTerm kRenamed[] = {
     {"autocluster.cleanup_", "cluster_formation.node_cleanup."},
 };
 
+/// These terms of the discovery mechanisms differ from their keys in more than the prefix.
+constexpr RenamedTerm kRenamedOfDiscovery[] = {
+    {"aws.access_key", "aws.access_key_id"},
+    {"aws.autoscaling", "aws.use_autoscaling_group"},
+    {"aws.ec2_region", "aws.region"},
+    {"aws.ec2_tags", "aws.instance_tags"},
+    {"consul.domain", "consul.domain_suffix"},
+    {"consul.svc_addr_nodename", "consul.svc_addr_use_nodename"},
+    {"etcd.prefix", "etcd.key_prefix"},
+};
+
 /// Terms with these prefixes tune Erlang or RabbitMQ's processes, and have no key in rabbitmq.conf.
 constexpr std::string_view kRuntimeTerms[] = {
     "aten.",
@@ -108,7 +133,6 @@ constexpr std::string_view kRuntimeTerms[] = {
     "osiris.",
     "ranch.",
     "sasl.",
-    "ssl.",
     "syslog.",
     "amqp_client.gen_server_call_timeout",
     "amqp_client.prefer_ipv6",
@@ -152,13 +176,10 @@ constexpr std::string_view kRuntimeTerms[] = {
 
 std::string key_of_path(std::string_view path) {
     const RenamedTerm* best = nullptr;
-    const auto search = [&](std::span<const RenamedTerm> terms) {
-        for (const RenamedTerm& one : terms)
-            if (path.starts_with(one.term) && (!best || one.term.size() > best->term.size()))
-                best = &one;
-    };
-    search(kRenamed);
-    for (const Feature* const one : features()) search(one->terms);
+    const std::vector<RenamedTerm> terms = renamed_terms();
+    for (const RenamedTerm& one : terms)
+        if (path.starts_with(one.term) && (!best || one.term.size() > best->term.size()))
+            best = &one;
     const auto is_runtime_term = [&](std::string_view term) {
         return path.starts_with(term) && (!best || term.size() > best->term.size());
     };
@@ -168,6 +189,12 @@ std::string key_of_path(std::string_view path) {
 }
 
 }  // namespace
+
+std::vector<RenamedTerm> renamed_terms() {
+    std::vector<RenamedTerm> all(std::begin(kRenamed), std::end(kRenamed));
+    for (const Feature* const one : features()) all.append_range(one->terms);
+    return all;
+}
 
 bool is_unsupported_key(const std::string& key) {
     return find_unsupported(idle_keys(), key) || find_unsupported(refused_keys(), key);
@@ -197,9 +224,11 @@ std::string key_of_term(const std::string& path) {
     if (!key.starts_with(kFormationPrefix) || is_key(key)) return key;
     for (const std::string_view mechanism : {"etcd", "consul", "k8s", "aws"}) {
         const std::size_t at = key.find(fmt::format("{}_", mechanism));
-        if (at != std::string::npos)
-            return fmt::format(
-                "{}{}.{}", kFormationPrefix, mechanism, key.substr(at + mechanism.size() + 1));
+        if (at == std::string::npos) continue;
+        std::string name = fmt::format("{}.{}", mechanism, key.substr(at + mechanism.size() + 1));
+        for (const RenamedTerm& one : kRenamedOfDiscovery)
+            if (name == one.term) name = one.key;
+        return std::string(kFormationPrefix) + name;
     }
     return key;
 }

@@ -1,7 +1,10 @@
 // Maps the terms of an Erlang application's environment to the equivalent keys of rabbitmq.conf.
 #pragma once
 
+#include "broker/config/feature.h"
+
 #include <string>
+#include <vector>
 
 namespace lvt::broker {
 
@@ -9,6 +12,9 @@ namespace lvt::broker {
 /// a table lists the others. Returns an empty string for an unknown application. The returned key
 /// need not exist.
 [[nodiscard]] std::string key_of_term(const std::string& path);
+
+/// Returns that table, including the entries of the features.
+[[nodiscard]] std::vector<RenamedTerm> renamed_terms();
 
 /// Returns whether the key exists, with or without an effect.
 [[nodiscard]] bool is_key(const std::string& key);

@@ -182,8 +182,11 @@ void add_port_key_rules(std::vector<KeyRule>& out);
 /// What credential_validator.* come to.
 [[nodiscard]] PasswordDemand password_demand(const Draft& draft);
 
-/// Returns a line that names a missing or conflicting TLS key, or an empty string. It does not
-/// open the files.
+/// Gives the versions of ssl.versions.* to each listener that has no list of its own.
+void inherit_tls_versions(Draft& draft);
+
+/// Returns a line for each missing or conflicting TLS key, or an empty string. It does not open
+/// the files.
 [[nodiscard]] std::string fault_of(const TlsConfig& config);
 
 /// Returns whether a key opens a port or names a file that the broker writes. An ephemeral broker

@@ -1,6 +1,7 @@
 #include "broker/config/keys/nearest_key.h"
 
 #include "broker/config/keys/accepted_keys.h"
+#include "broker/config/keys/erlang_keys.h"
 #include "broker/config/keys/key_rules.h"
 #include "broker/config/syntax/conf_file.h"
 #include "cluster/discovery/registry.h"
@@ -79,7 +80,32 @@ std::optional<std::size_t> edits_if_alike(
     return edits <= edits_max ? std::optional(edits) : std::nullopt;
 }
 
+bool has_effect(const std::string& key) {
+    return (is_key(key) || is_key_prefix(key)) && !find_unsupported(idle_keys(), key);
+}
+
 }  // namespace
+
+std::string nearest_term(const std::string& path) {
+    if (path.size() > kKeyBytesMax) return {};
+    for (const RenamedTerm& one : renamed_terms()) {
+        Words known = split_key(trimmed(one.term, "."));
+        Words given = split_key(lower_case(path));
+        if (given.size() < known.size()) continue;
+        if (!edits_if_alike(std::span(given).first(known.size()), known)) continue;
+        std::ranges::copy(known, given.begin());
+        std::string term = fmt::format("{}", fmt::join(given, "."));
+        if (has_effect(key_of_term(term))) return term;
+    }
+    const std::string key = key_of_term(path);
+    // The key of a list or a map has one more word than its term.
+    for (const std::string_view more : {"", ".1"}) {
+        const std::string meant = nearest_key(key + std::string(more));
+        if (!key.empty() && !meant.empty() && has_effect(meant))
+            return meant.ends_with(more) ? meant.substr(0, meant.size() - more.size()) : meant;
+    }
+    return {};
+}
 
 std::string nearest_key(std::string_view key) {
     if (key.empty() || key.size() > kKeyBytesMax) return {};

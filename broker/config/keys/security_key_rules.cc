@@ -30,17 +30,12 @@ Expected take_name_kind(const std::string& value, CertificateLogin::Kind& kind) 
     return expected;
 }
 
-/// RabbitMQ 4 has ANONYMOUS among its defaults, so it stands in many files.
+/// The list says what is allowed, so it may name mechanisms that the broker lacks.
 Expected take_mechanism(const std::string& value, Draft& draft) {
-    std::set<std::string>& out = draft.mechanisms;
-    if (value == "ANONYMOUS") {
-        out.insert(value);
-        return {};
-    }
-    std::size_t choice = 0;
-    Expected expected = parse_choice(value, {"PLAIN", "AMQPLAIN", "EXTERNAL"}, choice);
-    if (expected.empty()) out.insert(value);
-    return expected;
+    draft.mechanisms.insert(value);
+    if (value != "PLAIN" && value != "AMQPLAIN" && value != "EXTERNAL" && value != "ANONYMOUS")
+        draft.config.warnings.push_back(fmt::format("auth_mechanisms: {} is never offered", value));
+    return {};
 }
 
 #define TAKE(expression)                                                          \

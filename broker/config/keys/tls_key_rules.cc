@@ -18,16 +18,12 @@ Expected take_verify(const std::string& value, bool& verify_peer) {
     return expected;
 }
 
-/// Old ones are named in many files; leaving them out must not end the start.
+/// The list says what is allowed, so it may name versions that the broker lacks.
 Expected take_version(
     const std::string& name, const std::string& value, TlsDraft& tls,
     std::vector<std::string>& warnings) {
-    std::size_t choice = 0;
-    Expected expected =
-        parse_choice(value, {"tlsv1.3", "tlsv1.2", "tlsv1.1", "tlsv1", "sslv3"}, choice);
-    if (!expected.empty()) return expected;
     tls.versions.insert(value);
-    if (choice > 1) {
+    if (value != "tlsv1.3" && value != "tlsv1.2") {
         warnings.push_back(fmt::format(
             "{}.versions.{}: {} is never offered, TLS 1.2 and 1.3 are",
             tls.config.key,
@@ -79,6 +75,9 @@ constexpr KeyRule kTlsKeys[] = {
      true},
 };
 
+constexpr KeyRule kDefaultTlsKeys[] = {
+    {"{}.versions.$", nullptr, TAKE(take_version(name, value, t, d.config.warnings))}};
+
 #undef TAKE
 
 constexpr std::size_t kLinkKeyCount = 6;
@@ -88,6 +87,7 @@ constexpr std::size_t kLinkKeyCount = 6;
 void add_tls_key_rules(std::vector<KeyRule>& out) {
     add_section_rules(out, kTlsKeys, "ssl_options");
     const std::size_t with_defaults = out.size();
+    add_section_rules(out, kDefaultTlsKeys, "ssl");
     add_section_rules(out, kTlsKeys, "management.ssl");
     add_section_rules(out, kTlsKeys, "prometheus.ssl");
     for (const Feature* const one : features()) {
@@ -106,6 +106,14 @@ TlsDraft& Draft::tls_of(std::string_view prefix) {
     return one;
 }
 
+void inherit_tls_versions(Draft& draft) {
+    const std::set<std::string> versions = draft.tls_of("ssl").versions;
+    std::vector<TlsDraft*> listeners{&draft.tls, &draft.management_tls, &draft.prometheus_tls};
+    for (auto& [prefix, one] : draft.feature_tls) listeners.push_back(&one);
+    for (TlsDraft* const one : listeners)
+        if (one->versions.empty()) one->versions = versions;
+}
+
 TlsConfig finished(TlsDraft& draft) {
     TlsConfig tls = std::move(draft.config);
     for (auto& [number, host] : draft.sni_hosts) {
@@ -121,25 +129,25 @@ TlsConfig finished(TlsDraft& draft) {
 }
 
 std::string fault_of(const TlsConfig& config) {
+    std::string lines;
+    const auto add = [&](std::string_view key, std::string_view why) {
+        lines += fmt::format("{}{}.{}: {}", lines.empty() ? "" : "\n", config.key, key, why);
+    };
     if (config.identity.certfile.empty() && !config.between_nodes)
-        return fmt::format("{}.certfile: a TLS listener needs it", config.key);
-    if (config.verify_peer && config.cacertfile.empty())
-        return fmt::format("{}.cacertfile: verify_peer needs it", config.key);
+        add("certfile", "a TLS listener needs it");
+    if (config.verify_peer && config.cacertfile.empty()) add("cacertfile", "verify_peer needs it");
     if (config.fail_if_no_peer_cert && !config.verify_peer)
-        return fmt::format("{}.fail_if_no_peer_cert: needs verify = verify_peer", config.key);
+        add("fail_if_no_peer_cert", "needs verify = verify_peer");
     if (config.crl_check != CrlCheck::off && !config.verify_peer)
-        return fmt::format("{}.crl_check: needs verify = verify_peer", config.key);
+        add("crl_check", "needs verify = verify_peer");
     if (!config.tls_1_2 && !config.tls_1_3)
-        return fmt::format("{}.versions: neither tlsv1.2 nor tlsv1.3 is among them", config.key);
+        add("versions", "neither tlsv1.2 nor tlsv1.3 is among them");
     for (const TlsIdentity& one : config.sni_hosts) {
         if (one.host.empty() || one.certfile.empty())
-            return fmt::format(
-                "{}.{}{}: a certificate for a host needs it",
-                config.key,
-                one.prefix,
-                one.host.empty() ? "host" : "certfile");
+            add(one.prefix + (one.host.empty() ? "host" : "certfile"),
+                "a certificate for a host needs it");
     }
-    return {};
+    return lines;
 }
 
 }  // namespace lvt::broker

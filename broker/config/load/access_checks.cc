@@ -1,6 +1,7 @@
 #include "broker/config/load/access_checks.h"
 
 #include "protocol/base/assert.h"
+#include "protocol/base/text.h"
 
 #include <fmt/format.h>
 
@@ -49,10 +50,18 @@ Result<void> finish_http_ports(
     // There is no well-known TLS port that could be the default.
     const auto first = settings.lower_bound(name + ".ssl.");
     if (first == settings.end() || !first->first.starts_with(name + ".ssl.")) return {};
-    return Error{
-        ErrorKind::invalid,
-        fmt::format(
-            "{}: {}: has no effect without {}.ssl.port", first->second.source, first->first, name)};
+    std::string text = fmt::format(
+        "{}: {}: has no effect without {}.ssl.port", first->second.source, first->first, name);
+    if (given.port) return Error{ErrorKind::invalid, std::move(text)};
+    draft.config.warnings.push_back(std::move(text));
+    return {};
+}
+
+Result<void> add_feature_defaults(
+    const Feature& feature, const Config& config, SettingMap& settings) {
+    LVT_TRY_ASSIGN(const std::vector<Setting> defaults, feature.finish_config(config));
+    for (const Setting& setting : defaults) settings.try_emplace(setting.key, setting);
+    return {};
 }
 
 }  // namespace
@@ -85,6 +94,25 @@ void finish_passwords(Draft& draft, const SettingMap& settings) {
                 "{}: default_pass is empty: '{}' cannot log in with a password",
                 source_of(settings, "default_pass"),
                 user.name));
+}
+
+Result<void> check_default_user(
+    const Config& config, const SettingMap& settings,
+    const std::map<std::string, std::string>& environment) {
+    // With such definitions, the broker creates no default user.
+    if (!config.load_definitions.empty() && !config.definitions_are_unnamed) return {};
+    std::string lines;
+    for (const char* const key : {"default_user", "default_pass"}) {
+        const std::string plain = "RABBITMQ_" + upper_case(key);
+        const std::string variable = environment.contains(plain) ? plain : plain + "_FILE";
+        if (settings.at(key).source == "default" && environment.contains(variable))
+            lines += fmt::format(
+                "environment {}: it is empty, so {} would be guest; give it a value, or unset it\n",
+                variable,
+                key);
+    }
+    if (lines.empty()) return {};
+    return Error{ErrorKind::invalid, lines};
 }
 
 Result<std::optional<Assignment>> links_listener(
@@ -217,16 +245,13 @@ Result<void> finish_prometheus(Draft& draft, const SettingMap& settings, bool ep
     return {};
 }
 
-Result<void> finish_features(Draft& draft, SettingMap& settings, bool ephemeral) {
+void finish_features(
+    Draft& draft, SettingMap& settings, bool ephemeral, const ReportCheck& report) {
     for (const Feature* const one : features()) {
-        if (one->finish_config) {
-            LVT_TRY_ASSIGN(std::vector<Setting> defaults, one->finish_config(draft.config));
-            for (const Setting& setting : defaults) settings.try_emplace(setting.key, setting);
-        }
+        if (one->finish_config) report(add_feature_defaults(*one, draft.config, settings));
         if (one->has_http_ports)
-            LVT_TRY(finish_http_ports(draft, settings, std::string(one->name), ephemeral));
+            report(finish_http_ports(draft, settings, std::string(one->name), ephemeral));
     }
-    return {};
 }
 
 }  // namespace lvt::broker

@@ -18,21 +18,19 @@ namespace {
 
 class Reader {
 public:
-    Reader(const std::map<std::string, std::string>& environment, const std::string& host)
-        : environment_(environment), host_(host) {}
+    Reader(
+        const std::map<std::string, std::string>& environment, const std::string& host,
+        Faults& faults)
+        : environment_(environment), host_(host), faults_(faults) {}
 
-    Result<EnvironmentSettings> read() {
-        LVT_TRY(copy_or_file("RABBITMQ_DEFAULT_USER", "default_user"));
-        LVT_TRY(copy_or_file("RABBITMQ_DEFAULT_PASS", "default_pass"));
-        LVT_TRY(check_password());
-        LVT_TRY(copy_or_file("RABBITMQ_DEFAULT_VHOST", "default_vhost"));
+    EnvironmentSettings read() {
+        copy_or_file("RABBITMQ_DEFAULT_USER", "default_user");
+        copy_or_file("RABBITMQ_DEFAULT_PASS", "default_pass");
+        copy_or_file("RABBITMQ_DEFAULT_VHOST", "default_vhost");
         // What RabbitMQ's nodes know each other by.
-        LVT_TRY(copy_or_file("RABBITMQ_ERLANG_COOKIE", "cluster.secret"));
+        copy_or_file("RABBITMQ_ERLANG_COOKIE", "cluster.secret");
         node_name();
-        LVT_TRY_ASSIGN(TlsVariables tls, read_tls_variables(environment_));
-        for (Assignment& one : tls.amqp) out_.assignments.push_back(std::move(one));
-        out_.management_tls = std::move(tls.http);
-        out_.management_tls_is_named = tls.http_is_named;
+        tls();
         // A port that is asked for beside them is open without TLS.
         listener();
         data_dir();
@@ -40,7 +38,7 @@ public:
         logs();
         memory();
         discovery();
-        LVT_TRY(erlang_arguments());
+        erlang_arguments();
         return std::move(out_);
     }
 
@@ -59,41 +57,27 @@ private:
         if (const std::string* value = find(variable)) assign(variable, std::move(key), *value);
     }
 
-    Result<void> copy_or_file(const std::string& variable, std::string key) {
+    void copy_or_file(const std::string& variable, std::string key) {
         const std::string* const path = find(variable + "_FILE");
-        if (!path) {
-            copy(variable, std::move(key));
-            return {};
-        }
-        if (find(variable))
-            return Error{
-                ErrorKind::invalid,
-                fmt::format(
-                    "environment {0}_FILE: {1}: {0} is set too, only one of them may be",
-                    variable,
-                    key)};
+        if (!path) return copy(variable, std::move(key));
+        const auto reject = [&](const std::string& why) {
+            faults_.add(fmt::format("environment {}_FILE: {}: {}", variable, key, why));
+            faults_.mark_rejected(key);
+        };
+        if (find(variable)) return reject(variable + " is set too, only one of them may be");
         Result<std::string> text = read_text_file(*path, kConfBytesMax);
-        if (text.has_error())
-            return Error{
-                ErrorKind::invalid,
-                fmt::format("environment {}_FILE: {}: {}", variable, key, text.error().message)};
+        if (text.has_error()) return reject(text.error().message);
         std::string value = std::move(text).value();
         while (!value.empty() && (value.back() == '\n' || value.back() == '\r')) value.pop_back();
         assign(variable + "_FILE", std::move(key), std::move(value));
-        return {};
     }
 
-    /// Compose turns an unset variable into an empty one, and the password would then be `guest`.
-    Result<void> check_password() const {
-        const std::string variable = "RABBITMQ_DEFAULT_PASS";
-        if (!find("RABBITMQ_DEFAULT_USER") || !environment_.contains(variable) || find(variable) ||
-            find(variable + "_FILE"))
-            return {};
-        return Error{
-            ErrorKind::invalid,
-            fmt::format(
-                "environment {}: it is empty; set it to the password of RABBITMQ_DEFAULT_USER",
-                variable)};
+    void tls() {
+        Result<TlsVariables> variables = read_tls_variables(environment_);
+        if (variables.has_error()) return faults_.add(variables.error().message);
+        out_.assignments.append_range(variables->amqp);
+        out_.management_tls = std::move(variables->http);
+        out_.management_tls_is_named = variables->http_is_named;
     }
 
     void node_name() {
@@ -113,7 +97,7 @@ private:
             std::move(value));
     }
 
-    Result<void> erlang_arguments() {
+    void erlang_arguments() {
         for (const char* variable :
              {"RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS",
               "RABBITMQ_SERVER_ERL_ARGS",
@@ -121,16 +105,19 @@ private:
             const std::string* const text = find(variable);
             if (!text) continue;
             ErlangArguments arguments = read_erlang_arguments(*text);
-            if (const auto& refused = arguments.settings.refused; !refused.empty())
-                return Error{
-                    ErrorKind::invalid,
-                    refused_term(fmt::format("environment {}", variable), refused.front().name)};
+            const std::string source = fmt::format("environment {}", variable);
+            for (const RefusedTerm& one : arguments.settings.refused)
+                report_term(source, one.name, faults_, out_.warnings);
+            if (!arguments.file_option.empty())
+                faults_.add(fmt::format(
+                    "{}: {} is not supported; name the file in RABBITMQ_ADVANCED_CONFIG_FILE",
+                    source,
+                    arguments.file_option));
             for (ErlangSetting& one : arguments.settings.keys)
                 assign(variable, std::move(one.key), std::move(one.value));
             if (arguments.encrypts_links) out_.encrypts_links = variable;
             if (arguments.has_others) no_effect(variable, "there is no Erlang runtime here");
         }
-        return {};
     }
 
     void no_effect(std::string_view variable, std::string_view because) {
@@ -194,14 +181,16 @@ private:
 
     const std::map<std::string, std::string>& environment_;
     const std::string& host_;
+    Faults& faults_;
     EnvironmentSettings out_;
 };
 
 }  // namespace
 
-Result<EnvironmentSettings> read_environment(
-    const std::map<std::string, std::string>& environment, const std::string& host) {
-    return Reader{environment, host}.read();
+EnvironmentSettings read_environment(
+    const std::map<std::string, std::string>& environment, const std::string& host,
+    Faults& faults) {
+    return Reader{environment, host, faults}.read();
 }
 
 std::optional<std::string> marathon_address(

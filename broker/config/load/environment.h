@@ -2,7 +2,7 @@
 #pragma once
 
 #include "broker/config/keys/key_rules.h"
-#include "protocol/base/result.h"
+#include "broker/config/load/faults.h"
 
 #include <map>
 #include <optional>
@@ -22,8 +22,8 @@ struct EnvironmentSettings {
 };
 
 /// Empty variables count as absent. Reads the files that RABBITMQ_DEFAULT_*_FILE name. `host` completes a node name.
-[[nodiscard]] Result<EnvironmentSettings> read_environment(
-    const std::map<std::string, std::string>& environment, const std::string& host);
+[[nodiscard]] EnvironmentSettings read_environment(
+    const std::map<std::string, std::string>& environment, const std::string& host, Faults& faults);
 
 /// HOST:PORT at which a task of Marathon is found, where `formation` (cluster_formation.*) asks for that mechanism: the host port that its keys name, else the
 /// first. Empty: only Marathon's API has the address. Nothing: there is no such task or port.

@@ -70,9 +70,9 @@ ErlangArguments read_erlang_arguments(std::string_view text) {
             out.settings.keys.push_back({"cluster.secret", argument_term(next).text, 1});
             ++i;
         } else if (words[i] == "-config" || words[i] == "-args_file") {
-            // These name further files with settings.
-            out.settings.refused.push_back({std::string(words[i]), 1});
-        } else if (!words[i].starts_with("-rabbit") && words[i] != "-kernel") {
+            out.file_option = words[i];
+        } else if (
+            !words[i].starts_with("-rabbit") && words[i] != "-kernel" && words[i] != "-ssl") {
             out.has_others = true;
         } else {
             // The pairs of "-rabbit KEY VALUE KEY VALUE" extend to the next flag.

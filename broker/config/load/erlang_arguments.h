@@ -14,6 +14,8 @@ struct ErlangArguments {
     ErlangSettings settings;
     /// The arguments ask for encrypted links between nodes.
     bool encrypts_links = false;
+    /// This option names a further file with settings, which the broker does not read.
+    std::string file_option;
     /// There are other arguments, which have no meaning here.
     bool has_others = false;
 };

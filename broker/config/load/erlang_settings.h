@@ -16,7 +16,7 @@ struct ErlangSetting {
     unsigned line = 0;
 };
 
-/// A term that is unknown, or whose value is not understood. It stops the start.
+/// A term that is unknown, or whose value is not understood.
 struct RefusedTerm {
     /// An example is "rabbit.auth_backends".
     std::string name;

@@ -1,17 +1,21 @@
 #include "broker/config/load/erlang_terms.h"
 
 #include "broker/config/keys/erlang_keys.h"
+#include "broker/config/keys/key_rules.h"
 #include "broker/config/keys/nearest_key.h"
 #include "broker/config/load/oauth_terms.h"
 #include "broker/config/syntax/encrypted_value.h"
 #include "broker/config/syntax/erlang_parser.h"
 #include "broker/config/syntax/erlang_writer.h"
+#include "protocol/base/split.h"
+#include "protocol/base/text.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <charconv>
 #include <iterator>
+#include <map>
 #include <optional>
 
 namespace lvt::broker {
@@ -24,6 +28,15 @@ constexpr std::string_view kErlangBlanks = " \t\r\n";
 /// These socket options are for Erlang, and have no key in rabbitmq.conf.
 constexpr std::string_view kSocketDefaults[] = {
     "binary", "packet", "reuseaddr", "active", "inet", "inet6", "raw"};
+
+/// A section is about TLS, logins or listeners if its name has one of these words.
+constexpr std::string_view kAccessWords[] = {
+    "ssl", "tls", "https", "auth", "login", "credential", "_user", "listen", "tcp_config"};
+
+bool is_in_access_section(std::string_view path) {
+    const std::string_view sections = path.substr(0, path.rfind('.'));
+    return std::ranges::any_of(kAccessWords, [=](auto word) { return sections.contains(word); });
+}
 
 /// Escapes an arbitrary name, so that it is one word of a key.
 std::string escaped_word(std::string_view name) {
@@ -79,6 +92,28 @@ bool has_properties(const ErlangTerm& term) {
            });
 }
 
+/// Returns the IANA name of a suite such as {ecdhe_rsa, aes_256_gcm, aead, sha384}, or of the map
+/// with the same parts. The name ends with the PRF, or with the MAC if the suite has no own PRF.
+std::string cipher_suite_name(const ErlangTerm& suite) {
+    static constexpr std::string_view kParts[] = {"key_exchange", "cipher", "mac", "prf"};
+    std::map<std::string_view, std::string_view> parts;
+    for (std::size_t i = 0; i < std::min(suite.items.size(), std::size(kParts)); ++i) {
+        const ErlangTerm& item = suite.items[i];
+        if (item.is_pair())
+            parts[item.items[0].text] = item.items[1].text;
+        else
+            parts[kParts[i]] = item.text;
+    }
+    const bool has_prf = !parts["prf"].empty() && parts["prf"] != "default_prf";
+    const std::string_view exchange = parts["key_exchange"];
+    return upper_case(
+        fmt::format(
+            "tls_{}{}_{}",
+            exchange == "any" ? "" : fmt::format("{}_with_", exchange),
+            parts["cipher"],
+            parts[has_prf ? "prf" : "mac"]));
+}
+
 class Translator {
 public:
     explicit Translator(ErlangSettings& out) : out_(out) {}
@@ -118,6 +153,7 @@ private:
         if (take_login_term(key, value)) return true;
         if (key.ends_with("listeners.tcp") || key.ends_with("listeners.ssl"))
             return take_listeners(key, value);
+        if (key.ends_with(".ciphers") && is_key(key + ".1")) return take_ciphers(key, value);
         if (has_properties(value)) {
             for (const ErlangTerm& item : value.items) {
                 const ErlangTerm is_true{Kind::atom, "true", {}, item.line};
@@ -156,6 +192,25 @@ private:
             if (!text) return false;
             add(fmt::format("{}.{}", key, i + 1), *text);
         }
+        return true;
+    }
+
+    /// Translates a list of suites, or one string of names with colons between them.
+    bool take_ciphers(const std::string& key, const ErlangTerm& value) {
+        std::size_t count = 0;
+        const auto add_suite = [&](std::string_view name) {
+            add(fmt::format("{}.{}", key, ++count), std::string(name));
+        };
+        std::ranges::for_each(split(value.text, ':'), add_suite);
+        for (const ErlangTerm& one : value.items)
+            add_suite(one.is_scalar() ? one.text : cipher_suite_name(one));
+        return true;
+    }
+
+    /// Translates ssl.protocol_version, which is one version or a list of them.
+    bool take_protocol_version(const ErlangTerm& value) {
+        if (!value.is_scalar()) return take_plainly("ssl.versions", value);
+        add("ssl.versions.1", value.text);
         return true;
     }
 
@@ -318,6 +373,7 @@ const Translator::Special Translator::kSpecial[] = {
     {"rabbit.config_entry_decoder.passphrase", &Translator::take_passphrase},
     {"rabbit.load_definitions", &Translator::take_definitions},
     {"rabbitmq_management.load_definitions", &Translator::take_definitions},
+    {"ssl.protocol_version", &Translator::take_protocol_version},
 };
 
 void Translator::take(const std::string& path, const ErlangTerm& value) {
@@ -377,16 +433,31 @@ bool is_erlang_config(std::string_view text) {
     return first != std::string_view::npos && (text[first] == '[' || text[first] == '%');
 }
 
-std::string refused_term(const std::string& source, const std::string& name) {
-    const std::string key = key_of_term(name);
-    if (is_key(key) || is_key_prefix(key))
-        return fmt::format(
-            "{}: {}: the value is not understood; correct it, or write the setting as {} in the "
-            "syntax of rabbitmq.conf",
-            source,
-            name,
-            key);
-    return fmt::format("{}: unknown term {}; {}", source, name, remedy_for_unknown(key));
+void report_term(
+    const std::string& source, const std::string& path, Faults& faults,
+    std::vector<std::string>& warnings) {
+    if (faults.is_full()) return;
+    const std::string key = key_of_term(path);
+    if (is_key(key) || is_key_prefix(key)) {
+        faults.mark_rejected(key);
+        return faults.add_if_used(
+            names_port_or_file(key) ? "" : key,
+            fmt::format(
+                "{}: {}: the value is not understood; correct it, or write the setting as {} in "
+                "the syntax of rabbitmq.conf",
+                source,
+                path,
+                key));
+    }
+    const std::string unknown = fmt::format("{}: unknown term {}", source, path);
+    if (const std::string meant = nearest_term(path); !meant.empty()) {
+        faults.mark_rejected(meant);
+        return faults.add(fmt::format("{}; did you mean '{}'?", unknown, meant));
+    }
+    // The terms of an unknown application have no key, and nothing reads them.
+    if (!key.empty() && is_in_access_section(path))
+        return faults.add_if_used(key, unknown + "; correct or remove it");
+    warnings.push_back(unknown + " has no effect");
 }
 
 }  // namespace lvt::broker

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "broker/config/load/erlang_settings.h"
+#include "broker/config/load/faults.h"
 #include "protocol/base/result.h"
 
 #include <string>
@@ -23,8 +24,11 @@ namespace lvt::broker {
 /// Returns whether the text looks like Erlang terms and not like rabbitmq.conf.
 [[nodiscard]] bool is_erlang_config(std::string_view text);
 
-/// Returns the text of the error for a RefusedTerm.
-[[nodiscard]] std::string refused_term(const std::string& source, const std::string& name);
+/// Reports a RefusedTerm. RabbitMQ ignores the terms that it does not know. So an unknown one is
+/// only a warning, unless it looks misspelt or stands in a section about TLS, logins or listeners.
+void report_term(
+    const std::string& source, const std::string& path, Faults& faults,
+    std::vector<std::string>& warnings);
 
 /// Translates one term, such as "rabbit.heartbeat" with its value, and appends it to `out`.
 void take_erlang_term(const std::string& path, const ErlangTerm& value, ErlangSettings& out);

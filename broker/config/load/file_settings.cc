@@ -12,7 +12,7 @@ namespace lvt::broker {
 namespace {
 
 Result<void> read_terms(
-    const std::filesystem::path& file, const std::string& text, FileSettings& out) {
+    const std::filesystem::path& file, const std::string& text, FileSettings& out, Faults& faults) {
     Result<ErlangSettings> settings = read_erlang_config(text);
     if (settings.has_error())
         return Error{
@@ -21,19 +21,23 @@ Result<void> read_terms(
         return fmt::format("{}:{}", file.string(), line);
     };
     for (const RefusedTerm& one : settings->refused)
-        out.faults.push_back(refused_term(source(one.line), one.name));
+        report_term(source(one.line), one.name, faults, out.warnings);
     for (ErlangSetting& one : settings->keys)
         out.assignments.push_back(
             {std::move(one.key), std::move(one.value), source(one.line), Level::terms});
     return {};
 }
 
-Result<void> read_config_file(const std::filesystem::path& file, Level level, FileSettings& out) {
+Result<void> read_config_file(
+    const std::filesystem::path& file, Level level, FileSettings& out, Faults& faults) {
     out.files.push_back(file);
     Result<std::string> text = read_text_file(file, kConfBytesMax);
     if (text.has_error()) return Error{ErrorKind::invalid, text.error().message};
-    if (level == Level::terms || is_erlang_config(*text)) return read_terms(file, *text, out);
-    LVT_TRY_ASSIGN(std::vector<ConfLine> lines, parse_conf(*text, file.string()));
+    if (level == Level::terms || is_erlang_config(*text))
+        return read_terms(file, *text, out, faults);
+    std::vector<std::string> malformed;
+    LVT_TRY_ASSIGN(std::vector<ConfLine> lines, parse_conf(*text, file.string(), malformed));
+    for (const std::string& one : malformed) faults.add(one);
     for (ConfLine& line : lines)
         out.assignments.push_back(
             {std::move(line.key),
@@ -54,11 +58,13 @@ bool wins_in_files(const Assignment& one) {
 
 }  // namespace
 
-FileSettings read_config_files(const ConfigSources& sources) {
+FileSettings read_config_files(const ConfigSources& sources, Faults& faults) {
     FileSettings out;
-    const auto read = [&out](const std::filesystem::path& file, Level level) {
-        if (const Result<void> done = read_config_file(file, level, out); done.has_error())
-            out.faults.push_back(done.error().message);
+    const auto read = [&](const std::filesystem::path& file, Level level) {
+        const Result<void> done = read_config_file(file, level, out, faults);
+        if (done.has_value()) return;
+        faults.add(done.error().message);
+        faults.mark_rejected({});
     };
     if (!sources.image_file.empty()) read(sources.image_file, Level::image);
     for (const Setting& one : sources.image_settings)

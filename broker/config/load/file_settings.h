@@ -3,7 +3,7 @@
 
 #include "broker/config/config.h"
 #include "broker/config/keys/key_rules.h"
-#include "protocol/base/result.h"
+#include "broker/config/load/faults.h"
 
 #include <filesystem>
 #include <string>
@@ -16,10 +16,9 @@ struct FileSettings {
     std::vector<Assignment> assignments;
     /// These files were read.
     std::vector<std::filesystem::path> files;
-    /// Each names the file and the line that is unreadable or malformed.
-    std::vector<std::string> faults;
+    std::vector<std::string> warnings;
 };
 
-[[nodiscard]] FileSettings read_config_files(const ConfigSources& sources);
+[[nodiscard]] FileSettings read_config_files(const ConfigSources& sources, Faults& faults);
 
 }  // namespace lvt::broker

@@ -49,7 +49,10 @@ public:
         add(prefix + "fail_if_no_peer_cert", tls.fail_if_no_peer_cert);
         add(prefix + "depth", tls.depth);
         add(prefix + "honor_cipher_order", tls.honor_cipher_order);
-        add_list(prefix + "versions", {"tlsv1.3", "tlsv1.2"});
+        std::vector<std::string> versions;
+        if (tls.tls_1_3) versions.emplace_back("tlsv1.3");
+        if (tls.tls_1_2) versions.emplace_back("tlsv1.2");
+        add_list(prefix + "versions", versions);
     }
     /// Adds the defaults of a table of discovery keys. A key's environment variable comes first.
     void add_discovery(
@@ -149,8 +152,8 @@ bool implies_cluster_listener(const Config& config) {
            awaits_reset(config.data_dir);
 }
 
-Result<PluginNames> finish_deployment(
-    Draft& draft, const SettingMap& settings, const ConfigSources& sources) {
+PluginNames finish_deployment(
+    Draft& draft, const SettingMap& settings, const ConfigSources& sources, Faults& faults) {
     Config& config = draft.config;
     const auto is_found_file = [&](const Setting& one) {
         return one.key == "load_definitions" && one.source == source_of(settings, one.key);
@@ -166,18 +169,23 @@ Result<PluginNames> finish_deployment(
     if (draft.ranch_connections && (!connections || *draft.ranch_connections < *connections))
         connections = draft.ranch_connections;
 
-    if (config.data_dir.empty()) return PluginNames();
+    if (config.data_dir.empty()) return {};
     config.plugins_file = enabled_plugins_file(sources.environment, config.data_dir);
     const Result<PluginNames> plugins = read_enabled_plugins(config.plugins_file);
-    if (plugins.has_error()) return Error{ErrorKind::invalid, plugins.error().message};
+    if (plugins.has_error()) {
+        faults.add(plugins.error().message);
+        return {};
+    }
     // This plugin keeps clients out even if it has no settings.
-    if (plugins->contains("rabbitmq_trust_store"))
-        return Error{
-            ErrorKind::invalid,
+    if (plugins->contains("rabbitmq_trust_store")) {
+        constexpr const char* kKey = "trust_store.directory";
+        faults.add_if_used(
+            kKey,
             fmt::format(
                 "{}: rabbitmq_trust_store is not supported; {}",
                 config.plugins_file.string(),
-                find_unsupported(refused_keys(), "trust_store.directory")->because)};
+                find_unsupported(refused_keys(), kKey)->because));
+    }
     for (const std::string& name : *plugins)
         if (const std::string missing = missing_without(name); !missing.empty())
             config.warnings.push_back(

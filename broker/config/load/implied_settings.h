@@ -16,8 +16,8 @@ namespace lvt::broker {
 
 /// Completes what deployment tools bring along: the definitions, the plugins and the cluster size.
 /// Returns the enabled plugins.
-[[nodiscard]] Result<PluginNames> finish_deployment(
-    Draft& draft, const SettingMap& settings, const ConfigSources& sources);
+[[nodiscard]] PluginNames finish_deployment(
+    Draft& draft, const SettingMap& settings, const ConfigSources& sources, Faults& faults);
 
 /// Adds the values in force for keys that no source has set, so that `leveret config` is complete.
 /// It must run last, because the checks of the other keys look at which ones are present.

@@ -3,6 +3,7 @@
 #include "broker/config/feature.h"
 #include "broker/config/host/data_dir.h"
 #include "broker/config/keys/accepted_keys.h"
+#include "broker/config/keys/erlang_keys.h"
 #include "broker/config/keys/key_rules.h"
 #include "broker/config/keys/nearest_key.h"
 #include "broker/config/load/access_checks.h"
@@ -11,18 +12,22 @@
 #include "broker/config/load/implied_settings.h"
 #include "broker/config/load/login_chains.h"
 #include "broker/config/load/overrides.h"
+#include "broker/config/load/parts.h"
 #include "broker/config/load/protocol_ports.h"
 #include "broker/config/load/references.h"
 #include "cluster/discovery/node_name.h"
 #include "cluster/discovery/settings.h"
 #include "cluster/outbound/uri_secrets.h"
 #include "protocol/base/assert.h"
+#include "protocol/base/split.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <cmath>
 #include <ranges>
+#include <utility>
 
 namespace lvt::broker {
 namespace {
@@ -31,10 +36,12 @@ class Loader {
 public:
     explicit Loader(const ConfigSources& sources) : sources_(sources) {}
 
-    Result<Config> load() {
-        const Result<void> done = build();
-        if (done.has_value()) return std::move(draft_.config);
-        return with_source(done.error(), all_settings());
+    CheckedConfig load() {
+        build();
+        std::vector<std::string> faults = faults_.finish(
+            [this](std::string_view key) { return is_of_unused_part(key, config(), plugins_); },
+            config().warnings);
+        return {std::move(draft_.config), std::move(faults)};
     }
 
 private:
@@ -44,61 +51,84 @@ private:
         return settings_ | std::views::values | std::ranges::to<std::vector>();
     }
 
-    Result<void> build() {
-        config().warnings = sources_.warnings;
-        config().memory_total_bytes = sources_.machine.memory_bytes;
-        LVT_TRY_ASSIGN(
-            EnvironmentSettings environment,
-            read_environment(sources_.environment, sources_.machine.host_name));
-        LVT_TRY(collect(environment));
-        LVT_TRY(assign_all());
-        report_overrides(given_, config().warnings);
-        stay_with_earlier_data();
-        if (sources_.only_locates) return {};
-        if (environment.encrypts_links.empty()) LVT_TRY(imply_cluster_listener());
-        LVT_TRY_ASSIGN(
-            const auto links, links_listener(draft_, settings_, environment.encrypts_links));
-        if (links) LVT_TRY(assign(*links));
-        LVT_TRY(advertise());
-        LVT_TRY(resolve_login_chains(draft_, settings_));
-        finish_passwords(draft_, settings_);
-        LVT_TRY(finish_security());
-        LVT_TRY(finish());
-        LVT_TRY(check_features(config()));
-        for (const Feature* const one : features())
-            if (one->compile_config) LVT_TRY(one->compile_config(config()));
-        return {};
+    /// These two take the result of a check of several keys, which has one line per fault.
+    void report(const Result<void>& result) {
+        if (result.has_error()) report_lines(result.error().message);
+    }
+    void report_lines(std::string_view lines) {
+        for (const std::string_view line : split(lines, '\n'))
+            faults_.add_combined(
+                with_source({ErrorKind::invalid, std::string(line)}, all_settings()).message);
     }
 
-    /// Puts the assignments of all sources into given_, with the one that wins last.
-    Result<void> collect(const EnvironmentSettings& environment) {
-        FileSettings files = read_config_files(sources_);
+    /// Every step runs whatever the earlier ones have found, so that all faults are reported.
+    void build() {
+        config().warnings = sources_.warnings;
+        config().memory_total_bytes = sources_.machine.memory_bytes;
+        const std::string encrypts_links = collect();
+        assign_all();
+        report_overrides(given_, config().warnings);
+        stay_with_earlier_data();
+        if (sources_.only_locates || faults_.is_full()) return;
+        if (encrypts_links.empty()) report(imply_cluster_listener());
+        report(bind_links(encrypts_links));
+        report(advertise());
+        report(resolve_login_chains(draft_, settings_));
+        finish_passwords(draft_, settings_);
+        finish_security();
+        finish();
+        report(check_features(config()));
+        for (const Feature* const one : features())
+            if (one->compile_config) report(one->compile_config(config()));
+    }
+
+    /// Puts the assignments of all sources into given_, with the one that wins last. Returns
+    /// EnvironmentSettings::encrypts_links.
+    std::string collect() {
+        for (const std::string& fault : sources_.faults) faults_.add(fault);
+        const EnvironmentSettings environment =
+            read_environment(sources_.environment, sources_.machine.host_name, faults_);
+        FileSettings files = read_config_files(sources_, faults_);
         config().files = std::move(files.files);
         given_ = fallbacks();
         append(given_, std::move(files.assignments));
+        append(config().warnings, std::move(files.warnings));
         append(config().warnings, environment.warnings);
         append(given_, management_over_tls(given_, environment));
         append(given_, environment.assignments);
         for (const auto& [key, value] : sources_.set)
             given_.push_back({key, value, "--set", Level::set});
-        std::vector<std::string> faults = sources_.faults;
-        append(faults, std::move(files.faults));
-        if (sources_.only_locates)
+        if (sources_.only_locates) {
+            faults_ = {};
             std::erase_if(given_, [](const Assignment& one) {
                 return one.key != "data_dir" && one.key != "node_name" && !is_decoder(one);
             });
-        else if (!faults.empty())
-            return Error{ErrorKind::invalid, faults.front()};
-        for (Assignment& one : given_)
-            if (one.level != Level::fallback)
-                LVT_TRY(resolve_references(one, sources_.environment));
+        }
+        resolve_all_references();
         rename_old_listener();
         for (Assignment& one : given_)
             one.is_replaced = sources_.ephemeral && one.level != Level::set &&
                               one.level != Level::fallback &&
                               names_port_or_file(canonical_key(one.key));
         mark_replaced_entries(given_, config().warnings);
-        return {};
+        return environment.encrypts_links;
+    }
+
+    void resolve_all_references() {
+        for (Assignment& one : std::exchange(given_, {})) {
+            const Result<void> resolved = one.level == Level::fallback
+                                              ? Result<void>()
+                                              : resolve_references(one, sources_.environment);
+            if (resolved.has_value())
+                given_.push_back(std::move(one));
+            else
+                reject(one.key, resolved.error());
+        }
+    }
+
+    void reject(std::string_view key, const Error& error) {
+        faults_.add(error.message);
+        faults_.mark_rejected(key);
     }
 
     template <class T>
@@ -129,22 +159,39 @@ private:
     }
 
     /// How values are decrypted comes first, wherever it stands.
-    Result<void> assign_all() {
+    void assign_all() {
         for (const Assignment& one : given_)
-            if (is_decoder(one)) LVT_TRY(assign(one));
+            if (is_decoder(one)) report_assignment(one, assign(one));
         Loader unused(sources_);
         for (Assignment& one : given_) {
-            if (is_decoder(one)) continue;
-            LVT_TRY(decrypt(one));
-            LVT_TRY((one.is_replaced ? unused : *this).assign(one));
+            if (is_decoder(one) || faults_.is_full()) continue;
+            if (const Result<void> decrypted = decrypt(one); decrypted.has_error())
+                reject(one.key, decrypted.error());
+            else
+                report_assignment(one, (one.is_replaced ? unused : *this).assign(one));
         }
         for (const Assignment& one : dependent_defaults(draft_))
-            if (!settings_.contains(one.key)) LVT_TRY(assign(one));
-        return check_idle_versions();
+            if (!settings_.contains(one.key)) report(assign(one));
+        inherit_tls_versions(draft_);
+        check_idle_versions();
+    }
+
+    /// An unknown key or a wrong port may be the very line that was meant to turn its part on.
+    void report_assignment(const Assignment& given, const Result<void>& result) {
+        if (result.has_value()) return;
+        const std::string key = canonical_key(given.key);
+        if (!is_key(key)) {
+            const std::string meant = nearest_key(key);
+            return reject(meant.empty() ? key : meant, result.error());
+        }
+        if (names_port_or_file(key) && !is_unsupported_key(key))
+            return reject(key, result.error());
+        faults_.add_if_used(key, result.error().message);
+        faults_.mark_rejected(key);
     }
 
     /// A TLS client whose versions cannot be set offers 1.2, so its list must allow that.
-    Result<void> check_idle_versions() const {
+    void check_idle_versions() {
         for (const Assignment& one : given_) {
             const UnsupportedKey* const idle =
                 one.key.contains(".versions.") ? find_unsupported(idle_keys(), one.key) : nullptr;
@@ -154,9 +201,13 @@ private:
                        find_unsupported(idle_keys(), other.key) == idle;
             };
             if (std::ranges::none_of(given_, allows_it))
-                return refused(one, "add tlsv1.2 to the list, or remove it");
+                report_assignment(one, refused(one, "add tlsv1.2 to the list, or remove it"));
         }
-        return {};
+    }
+
+    Result<void> bind_links(const std::string& encrypted_by) {
+        LVT_TRY_ASSIGN(const auto links, links_listener(draft_, settings_, encrypted_by));
+        return links ? assign(*links) : Result<void>();
     }
 
     Result<void> imply_cluster_listener() {
@@ -320,32 +371,34 @@ private:
 
     void warn(std::string line) { config().warnings.push_back(std::move(line)); }
 
-    Result<void> finish() {
+    void finish() {
         for (auto& [key, address] : draft_.listeners) config().listeners.push_back(address);
         config().loopback_users.assign(draft_.loopback_users.begin(), draft_.loopback_users.end());
         config().default_user.tags.assign(
             draft_.default_user_tags.begin(), draft_.default_user_tags.end());
         if (draft_.linger) config().tcp.linger_s = draft_.linger_timeout_s;
         if (config().channel_max == 0) config().channel_max = 65535;
-        LVT_TRY_ASSIGN(const PluginNames plugins, finish_deployment(draft_, settings_, sources_));
-        LVT_TRY(finish_protocols(draft_, plugins, sources_.ephemeral));
+        plugins_ = finish_deployment(draft_, settings_, sources_, faults_);
+        report(check_default_user(config(), settings_, sources_.environment));
+        report(finish_protocols(draft_, plugins_, sources_.ephemeral));
         finish_management_listeners();
         finish_identity();
         finish_limits();
         finish_log();
         add_values_in_force(draft_, sources_.environment, settings_);
         config().settings = all_settings();
-        return {};
     }
 
-    Result<void> finish_security() {
+    void finish_security() {
         for (auto& [key, address] : draft_.tls_listeners) config().tls_listeners.push_back(address);
         finish_management(draft_, settings_, sources_.ephemeral);
         const TlsConfig& tls = config().tls = finished(draft_.tls);
         const TlsConfig& http_tls = config().management.tls = finished(draft_.management_tls);
         Result<LinkTlsConfig> links = finish_link_tls(draft_, settings_, tls);
-        if (links.has_error()) return std::move(links).error();
-        config().link_tls = std::move(links).value();
+        if (links.has_error())
+            report(links.error());
+        else
+            config().link_tls = std::move(links).value();
         // Offered in this order, whatever the keys' one is: clients take the first that they know.
         if (!draft_.mechanisms.empty()) config().auth_mechanisms.clear();
         for (const char* one : {"AMQPLAIN", "PLAIN", "EXTERNAL"})
@@ -361,18 +414,16 @@ private:
             }
         }
         if (config().auth_mechanisms.empty())
-            return Error{
-                ErrorKind::invalid, "auth_mechanisms: none of PLAIN, AMQPLAIN, EXTERNAL is named"};
+            report_lines("auth_mechanisms: none of PLAIN, AMQPLAIN, EXTERNAL is named");
         if (draft_.mechanisms.contains("EXTERNAL") && !tls.verify_peer)
             warn(
                 "auth_mechanisms: EXTERNAL accepts no client without ssl_options.verify = "
                 "verify_peer");
-        std::string fault;
-        if (!config().tls_listeners.empty()) fault = fault_of(tls);
-        if (fault.empty() && draft_.management_tls_port) fault = fault_of(http_tls);
-        if (!fault.empty()) return Error{ErrorKind::invalid, fault};
-        LVT_TRY(finish_prometheus(draft_, settings_, sources_.ephemeral));
-        return finish_features(draft_, settings_, sources_.ephemeral);
+        if (!config().tls_listeners.empty()) report_lines(fault_of(tls));
+        if (draft_.management_tls_port) report_lines(fault_of(http_tls));
+        report(finish_prometheus(draft_, settings_, sources_.ephemeral));
+        finish_features(
+            draft_, settings_, sources_.ephemeral, std::bind_front(&Loader::report, this));
     }
 
     void finish_identity() {
@@ -443,10 +494,18 @@ private:
     Draft draft_;
     std::vector<Assignment> given_;
     SettingMap settings_;
+    PluginNames plugins_;
+    Faults faults_;
 };
 
 }  // namespace
 
-Result<Config> load_config(const ConfigSources& sources) { return Loader(sources).load(); }
+CheckedConfig check_config(const ConfigSources& sources) { return Loader(sources).load(); }
+
+Result<Config> load_config(const ConfigSources& sources) {
+    CheckedConfig checked = check_config(sources);
+    if (checked.faults.empty()) return std::move(checked.config);
+    return Error{ErrorKind::invalid, fmt::to_string(fmt::join(checked.faults, "\n"))};
+}
 
 }  // namespace lvt::broker

@@ -8,11 +8,20 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <vector>
 
 namespace lvt::broker {
 
-/// Reads and checks all sources. An `invalid` error is one line that names the file, line and key.
-/// The process then exits with kConfigExitCode.
+struct CheckedConfig {
+    /// If there are faults, it lacks their settings, and must not be used for a start.
+    Config config;
+    /// Each is one printable line that names the file, line and key.
+    std::vector<std::string> faults;
+};
+
+/// Reads and checks all sources. After a fault, the process exits with kConfigExitCode.
+[[nodiscard]] CheckedConfig check_config(const ConfigSources& sources);
+/// Works like check_config(), and returns the faults as the lines of an `invalid` error.
 [[nodiscard]] Result<Config> load_config(const ConfigSources& sources);
 
 /// If the error's text begins with a key, this puts the file and line or the variable before it.
@@ -26,6 +35,7 @@ namespace lvt::broker {
 /// - /etc/leveret/leveret.conf and /etc/leveret/conf.d/*.conf, if they exist.
 /// Besides, advanced.config is read: the one that RABBITMQ_ADVANCED_CONFIG_FILE names, or else the
 /// image's, or else the one beside the main file.
+/// It runs rabbitmq-env.conf first, and gives this process the umask that the file sets.
 [[nodiscard]] ConfigSources process_sources(const std::optional<std::filesystem::path>& file);
 /// Works like process_sources(), with another environment and below another root.
 [[nodiscard]] ConfigSources find_sources(

@@ -41,7 +41,7 @@ constexpr MissingPlugin kMissingPlugins[] = {
     {"amqp1_0", kMissingProtocols},
     {"jms", kMissingProtocols},
     {"auth_backend", "auth_backends takes only internal, http, ldap, oauth2 and cache"},
-    {"trust_store", "the broker does not start with it, and trusts only ssl_options.cacertfile"},
+    {"trust_store", "the broker trusts only ssl_options.cacertfile"},
     {"exchange", "exchanges of this type cannot be declared"},
     {"sharding", "queues are not sharded"},
     {"tracing", "rabbitmqctl trace_on publishes to amq.rabbitmq.trace, and no files are written"},

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 namespace lvt::broker {
 namespace {
 
@@ -36,22 +38,25 @@ std::vector<ProtocolListener> wanted_listeners(
     return all;
 }
 
-/// Returns an empty string if the listeners can be opened.
+/// Returns a line for each reason why the listeners cannot be opened.
 std::string fault_of_listeners(
     const std::string& name, const ProtocolDraft& given, const Config& config) {
     const ProtocolPorts& ports = config.protocol(name);
-    if (!ports.web_tls.identity.certfile.empty() && !given.web_ssl.port && !given.web_ssl.is_off)
-        return fmt::format("web_{0}.ssl.certfile: has no effect without web_{0}.ssl.port", name);
+    std::string lines;
+    if (std::ranges::any_of(ports.listeners, &ProtocolListener::is_web) &&
+        !ports.web_tls.identity.certfile.empty() && !given.web_ssl.port && !given.web_ssl.is_off)
+        lines = fmt::format("web_{0}.ssl.certfile: has no effect without web_{0}.ssl.port\n", name);
     for (const ProtocolListener& one : ports.listeners) {
-        std::string fault = one.tls ? fault_of(one.is_web ? ports.web_tls : config.tls) : "";
-        if (!fault.empty()) return fault;
+        const std::string fault = one.tls ? fault_of(one.is_web ? ports.web_tls : config.tls) : "";
+        if (!fault.empty()) lines += fault + '\n';
     }
-    return {};
+    return lines;
 }
 
 }  // namespace
 
 Result<void> finish_protocols(Draft& draft, const PluginNames& plugins, bool ephemeral) {
+    std::string faults;
     for (const Feature* const feature : features()) {
         if (!feature->protocol) continue;
         const std::string name(feature->name);
@@ -61,10 +66,10 @@ Result<void> finish_protocols(Draft& draft, const PluginNames& plugins, bool eph
         if (given.enabled == false) continue;
         ports.listeners =
             wanted_listeners(*feature, given, plugins, ephemeral ? "127.0.0.1" : "::");
-        if (std::string fault = fault_of_listeners(name, given, draft.config); !fault.empty())
-            return Error{ErrorKind::invalid, std::move(fault)};
+        faults += fault_of_listeners(name, given, draft.config);
     }
-    return {};
+    if (faults.empty()) return {};
+    return Error{ErrorKind::invalid, faults};
 }
 
 }  // namespace lvt::broker

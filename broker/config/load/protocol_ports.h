@@ -6,8 +6,8 @@
 
 namespace lvt::broker {
 
-/// Completes the protocols in the draft's Config, which must have its `tls`. Fails
-/// with `invalid` if a listener cannot be opened as it is configured.
+/// Completes the protocols in the draft's Config, which must have its `tls`. Fails with
+/// `invalid`, and one line per reason, if a listener cannot be opened as it is configured.
 [[nodiscard]] Result<void> finish_protocols(
     Draft& draft, const PluginNames& plugins, bool ephemeral);
 

@@ -141,8 +141,13 @@ void add_variables(const Image& image, ConfigSources& sources) {
     constexpr const char* kVariable = "RABBITMQ_CONF_ENV_FILE";
     const std::string* const named = find_source(sources.environment, kVariable);
     const fs::path path = named ? fs::path{*named} : image.config_directory() / "rabbitmq-env.conf";
-    if ((named || image.is_here()) && require_named(named ? kVariable : nullptr, path, sources))
-        read_environment_file(path, sources.environment, sources.faults);
+    if (!named && !image.is_here()) return;
+    if (!require_named(named ? kVariable : nullptr, path, sources)) return;
+    Result<EnvironmentFile> file = run_environment_file(path, sources.environment);
+    if (file.has_error()) return sources.faults.push_back(file.error().message);
+    sources.environment = std::move(file->variables);
+    sources.warnings.append_range(file->warnings);
+    ::umask(file->umask);
 }
 
 }  // namespace
@@ -182,9 +187,6 @@ ConfigSources find_sources(
             long_names && *long_names == "true" ? *host : host->substr(0, host->find('.'));
     }
     if (in_image) image.add_to(sources);
-    constexpr const char* kPlugins = "RABBITMQ_ENABLED_PLUGINS_FILE";
-    if (const std::string* const plugins = find_source(sources.environment, kPlugins))
-        (void)require_named(kPlugins, *plugins, sources);
     if (file) sources.files.push_back(*file);
     const fs::path main = file ? *file : add_main_files(image, root, sources);
     const fs::path advanced_of_image = image.config_directory() / kAdvancedFile;

@@ -12,9 +12,10 @@ struct Variable {
     const char* key;
     /// Variables that name files had this name in the image's first versions. Others have null.
     const char* old_name = nullptr;
-    /// These are the defaults for AMQP and HTTP. A variable with its default does not ask for TLS.
-    const char* amqp_fallback = "";
-    const char* http_fallback = "";
+    /// This is the default for AMQP.
+    const char* fallback = "";
+    /// This value restricts nothing, so it does not ask for TLS.
+    const char* lax_value = "";
 
     bool is_file() const { return old_name != nullptr; }
 };
@@ -31,12 +32,9 @@ constexpr Variable kVariables[] = {
 /// The variables of AMQP or of HTTP.
 class Family {
 public:
-    Family(const std::map<std::string, std::string>& environment, std::string prefix, bool http)
-        : environment_(environment), prefix_(std::move(prefix)), http_(http) {}
+    Family(const std::map<std::string, std::string>& environment, std::string prefix)
+        : environment_(environment), prefix_(std::move(prefix)) {}
 
-    const char* fallback(const Variable& one) const {
-        return http_ ? one.http_fallback : one.amqp_fallback;
-    }
     /// Returns the name and value of the variable, or two empty strings if it is not set.
     std::pair<std::string, std::string> find(const Variable& one) const {
         for (const char* name : {one.name, one.old_name}) {
@@ -49,7 +47,7 @@ public:
     std::string request() const {
         for (const Variable& one : kVariables) {
             auto [name, value] = find(one);
-            if (!name.empty() && value != fallback(one)) return name;
+            if (!name.empty() && value != one.lax_value) return name;
         }
         return {};
     }
@@ -66,7 +64,6 @@ public:
 private:
     const std::map<std::string, std::string>& environment_;
     const std::string prefix_;
-    const bool http_;
 };
 
 Assignment assignment(const std::string& variable, std::string key, std::string value) {
@@ -76,8 +73,8 @@ Assignment assignment(const std::string& variable, std::string key, std::string 
 }  // namespace
 
 Result<TlsVariables> read_tls_variables(const std::map<std::string, std::string>& environment) {
-    const Family amqp(environment, "RABBITMQ_SSL_", false);
-    const Family http(environment, "RABBITMQ_MANAGEMENT_SSL_", true);
+    const Family amqp(environment, "RABBITMQ_SSL_");
+    const Family http(environment, "RABBITMQ_MANAGEMENT_SSL_");
     const std::string request = amqp.request();
     TlsVariables out;
     out.http_is_named = !http.request().empty();
@@ -95,8 +92,8 @@ Result<TlsVariables> read_tls_variables(const std::map<std::string, std::string>
         const std::string key = std::string{"ssl_options."} + one.key;
         if (!name.empty())
             out.amqp.push_back(assignment(name, key, value));
-        else if (!request.empty() && *amqp.fallback(one))
-            out.amqp.push_back(assignment(request, key, amqp.fallback(one)));
+        else if (!request.empty() && *one.fallback)
+            out.amqp.push_back(assignment(request, key, one.fallback));
         auto [http_name, http_value] = http.find(one);
         if (http_name.empty() && one.is_file()) {
             http_name = name;

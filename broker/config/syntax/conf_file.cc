@@ -112,7 +112,8 @@ unsigned take_block(std::string_view& text, ConfLine& line) {
 
 }  // namespace
 
-Result<std::vector<ConfLine>> parse_conf(std::string_view text, std::string_view file) {
+Result<std::vector<ConfLine>> parse_conf(
+    std::string_view text, std::string_view file, std::vector<std::string>& malformed) {
     if (text.size() > kConfBytesMax)
         return Error{
             ErrorKind::invalid, fmt::format("{}: larger than {} bytes", file, kConfBytesMax)};
@@ -126,18 +127,23 @@ Result<std::vector<ConfLine>> parse_conf(std::string_view text, std::string_view
         const std::size_t end = std::min(text.find(line_end), text.size());
         ConfLine line{.line = number};
         if (!parse_line(text.substr(0, end), line))
-            return Error{
-                ErrorKind::invalid,
-                fmt::format(
-                    "{}:{}: expected 'key = value', got '{}'",
-                    file,
-                    number,
-                    shown(text.substr(0, end)))};
+            malformed.push_back(fmt::format(
+                "{}:{}: expected 'key = value', got '{}'",
+                file,
+                number,
+                shown(text.substr(0, end))));
         text.remove_prefix(std::min(end + 1, text.size()));
         number += take_block(text, line);
         if (!line.key.empty()) lines.push_back(std::move(line));
     }
     return lines;
+}
+
+Result<std::vector<ConfLine>> parse_conf(std::string_view text, std::string_view file) {
+    std::vector<std::string> malformed;
+    Result<std::vector<ConfLine>> lines = parse_conf(text, file, malformed);
+    if (malformed.empty()) return lines;
+    return Error{ErrorKind::invalid, malformed.front()};
 }
 
 std::vector<std::string> split_key(std::string_view key) {

@@ -27,7 +27,11 @@ struct ConfLine {
 /// Files above this are refused.
 inline constexpr std::size_t kConfBytesMax = 1024 * 1024;
 
-/// ErrorKind::invalid names `file` and the line.
+/// Returns the well-formed lines, and adds a text with `file` and its number for each other line.
+/// It fails if the file as a whole cannot be read.
+[[nodiscard]] Result<std::vector<ConfLine>> parse_conf(
+    std::string_view text, std::string_view file, std::vector<std::string>& malformed);
+/// Fails with `invalid` at the first malformed line.
 [[nodiscard]] Result<std::vector<ConfLine>> parse_conf(
     std::string_view text, std::string_view file);
 

@@ -1,126 +1,131 @@
 #include "broker/config/syntax/environment_file.h"
 
 #include "broker/config/host/text_file.h"
+#include "cluster/outbound/program_output.h"
+#include "protocol/base/parse_number.h"
+#include "protocol/base/split.h"
+#include "protocol/base/text_encoding.h"
 
 #include <fmt/format.h>
+#include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
-#include <optional>
-#include <sstream>
 #include <string_view>
 
 namespace lvt::broker {
 namespace {
 
-constexpr std::size_t kEnvironmentBytesMax = 1024 * 1024;
+using ShellVariables = std::map<std::string, std::string>;
+
+/// The text is passed in a variable, which Linux limits to 128 KiB.
+constexpr std::size_t kEnvironmentBytesMax = std::size_t{120} * 1024;
+constexpr Milliseconds kShellTimeout{30'000};
 constexpr std::string_view kPrefix = "RABBITMQ_";
-constexpr std::string_view kShellBlanks = " \t\r";
 
-bool is_of_name(char c) {
-    return (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '_';
+/// Prints what the file's commands write to standard error, and then all variables. A zero byte
+/// ends each of these. RabbitMQ's users expect the two variables at its top to have values.
+constexpr const char* kShellScript = R"sh(exec 2>/dev/null
+: "${HOSTNAME:=$(uname -n)}" "${MNESIA_BASE:=/var/lib/rabbitmq/mnesia}"
+leveret_run() { eval "unset LEVERET_SCRIPT; $LEVERET_SCRIPT"; }
+set -a
+leveret_run 2>&1 >/dev/null || :
+printf '\0'
+LEVERET_UMASK=$(umask) /usr/bin/env -0)sh";
+
+/// Without these values, the broker would open other ports or other data, or miss its settings.
+constexpr std::string_view kGuardedVariables[] = {
+    "RABBITMQ_ADVANCED_CONFIG_FILE",
+    "RABBITMQ_CONFIG_FILE",
+    "RABBITMQ_CONFIG_FILES",
+    "RABBITMQ_ERLANG_COOKIE",
+    "RABBITMQ_MNESIA_BASE",
+    "RABBITMQ_MNESIA_DIR",
+    "RABBITMQ_NODENAME",
+    "RABBITMQ_NODE_IP_ADDRESS",
+    "RABBITMQ_NODE_PORT"};
+
+/// The image's entry point and `docker exec` run as root, and the broker's user can write the file.
+/// So root runs it with the rights of its owner.
+std::vector<std::string> shell_command(const std::filesystem::path& path) {
+    std::vector<std::string> words;
+    struct stat file{};
+    if (::geteuid() == 0 && ::stat(path.c_str(), &file) == 0 && file.st_uid != 0)
+        words = {
+            "/usr/bin/setpriv",
+            fmt::format("--reuid={}", file.st_uid),
+            fmt::format("--regid={}", file.st_gid),
+            "--clear-groups"};
+    words.insert(words.end(), {"/bin/sh", "-c", kShellScript, "sh"});
+    return words;
 }
 
-std::string with_prefix(std::string_view name) {
-    return fmt::format("{}{}", name.starts_with(kPrefix) ? "" : kPrefix, name);
+/// Returns the file, with the line of a complaint like "sh: 3: ..." or "sh: eval: line 3: ...".
+std::string place_of_complaint(const std::filesystem::path& path, std::string_view complaint) {
+    const std::size_t start = complaint.find_first_not_of("sh: evalline");
+    if (!complaint.starts_with("sh: ") || start == std::string_view::npos) return path.string();
+    complaint.remove_prefix(start);
+    const auto line = parse_number<unsigned>(complaint.substr(0, complaint.find(':')));
+    return line ? fmt::format("{}:{}", path.string(), *line) : path.string();
 }
 
-/// Evaluates one shell word. It has no value if it runs a command, names an unset variable, or if
-/// more words follow.
-class ShellWord {
-public:
-    /// The word is the value of the variable `name`.
-    ShellWord(
-        std::string_view text, std::string_view name,
-        const std::map<std::string, std::string>& environment)
-        : text_(text), name_(name), environment_(environment) {}
-
-    std::optional<std::string> value() {
-        char quote = 0;
-        for (; at_ < text_.size(); ++at_) {
-            const char c = text_[at_];
-            // NOLINTBEGIN(bugprone-branch-clone): The order of these rules matters.
-            if (c == quote)
-                quote = 0;
-            else if (quote == '\'')
-                out_ += c;
-            else if (quote == 0 && (c == '"' || c == '\''))
-                quote = c;
-            else if (quote == 0 && kShellBlanks.find(c) != std::string_view::npos)
-                break;
-            else if (c == '\\' && at_ + 1 < text_.size())
-                out_ += text_[++at_];
-            else if (c == '`' || (quote == 0 && std::string_view{";&|<>()"}.find(c) != text_.npos))
-                return std::nullopt;
-            else if (c != '$')
-                out_ += c;
-            else if (!put_variable())
-                return std::nullopt;
-            // NOLINTEND(bugprone-branch-clone)
-        }
-        const std::size_t more = text_.find_first_not_of(kShellBlanks, at_);
-        if (quote != 0 || (more != std::string_view::npos && text_[more] != '#'))
-            return std::nullopt;
-        return out_;
+/// A name without the prefix counts only if the script sets it, and the name with it is empty.
+ShellVariables with_changes(
+    ShellVariables variables, const ShellVariables& result, std::string_view script) {
+    std::erase_if(variables, [&](const auto& one) {
+        return one.first.starts_with(kPrefix) && !result.contains(one.first);
+    });
+    for (const auto& [name, value] : result)
+        if (name.starts_with(kPrefix)) variables[name] = value;
+    for (const auto& [name, value] : result) {
+        if (name.starts_with(kPrefix)) continue;
+        const bool is_new = variables.try_emplace(name, value).second;
+        if (!is_new && !script.contains(name + '=')) continue;
+        if (std::string& prefixed = variables[std::string(kPrefix) + name]; prefixed.empty())
+            prefixed = value;
     }
-
-private:
-    /// Expands $NAME or ${NAME}, and leaves `at_` at its last byte.
-    bool put_variable() {
-        const bool braces = text_.substr(at_ + 1).starts_with('{');
-        const std::size_t begin = at_ + (braces ? 2 : 1);
-        std::size_t end = begin;
-        while (end < text_.size() && is_of_name(text_[end])) ++end;
-        if (end == begin || (braces && (end == text_.size() || text_[end] != '}'))) return false;
-        const std::string name{text_.substr(begin, end - begin)};
-        const auto found = environment_.find(name);
-        if (found != environment_.end()) out_ += found->second;
-        at_ = braces ? end : end - 1;
-        // A line may append to its own variable, whether or not that is set.
-        return found != environment_.end() || with_prefix(name) == with_prefix(name_);
-    }
-
-    const std::string_view text_;
-    const std::string_view name_;
-    const std::map<std::string, std::string>& environment_;
-    std::size_t at_ = 0;
-    std::string out_;
-};
+    return variables;
+}
 
 }  // namespace
 
-void read_environment_file(
-    const std::filesystem::path& path, std::map<std::string, std::string>& environment,
-    std::vector<std::string>& faults) {
-    const Result<std::string> all = read_text_file(path, kEnvironmentBytesMax);
-    if (all.has_error()) return faults.push_back(all.error().message);
-    const std::map<std::string, std::string> inherited = environment;
-    std::istringstream file(*all);
-    std::string line;
-    for (unsigned number = 1; std::getline(file, line); ++number) {
-        std::string_view text = line;
-        text.remove_prefix(std::min(text.find_first_not_of(kShellBlanks), text.size()));
-        // The broker raises its limit of open files itself.
-        if (text.empty() || text.front() == '#' || text.starts_with("ulimit ")) continue;
-        if (text.starts_with("export ")) text.remove_prefix(std::string_view{"export "}.size());
-        const std::size_t equals = text.find('=');
-        const std::string name{text.substr(0, equals)};
-        std::optional<std::string> value;
-        if (equals != std::string_view::npos && std::ranges::all_of(name, is_of_name))
-            value = ShellWord{text.substr(equals + 1), name, environment}.value();
-        if (!value) {
-            faults.push_back(
-                fmt::format(
-                    "{}:{}: it needs a shell, or names an unset variable; write it as NAME=VALUE",
-                    path.string(),
-                    number));
-            continue;
-        }
-        const auto given = inherited.find(with_prefix(name));
-        if (given == inherited.end() || given->second.empty())
-            environment[with_prefix(name)] = *value;
-        // Later lines may refer to the variable by the name that it has here.
-        if (name.starts_with(kPrefix) || !inherited.contains(name)) environment[name] = *value;
-    }
+Result<EnvironmentFile> run_environment_file(
+    const std::filesystem::path& path, const ShellVariables& inherited) {
+    const auto fault = [](const std::string& place, std::string_view why) {
+        return Error{ErrorKind::invalid, fmt::format("{}: {}", place, why)};
+    };
+    LVT_TRY_ASSIGN(const std::string text, read_text_file(path, kEnvironmentBytesMax));
+    if (has_wide_characters(text) || text.contains('\0')) return fault(path, kNotUtf8);
+    std::string script(without_byte_order_mark(text));
+    std::erase(script, '\r');
+    ShellVariables environment = inherited;
+    environment["LEVERET_SCRIPT"] = script;
+    const Result<std::string> output =
+        program_output({shell_command(path), std::move(environment), kShellTimeout});
+    if (output.has_error()) return fault(path, output.error().message);
+
+    const std::string_view complaints = std::string_view(*output).substr(0, output->find('\0'));
+    ShellVariables result;
+    for (const std::string_view one :
+         split(std::string_view(*output).substr(complaints.size()), '\0'))
+        result.emplace(one.substr(0, one.find('=')), one.substr(one.find('=') + 1));
+    const std::vector<std::string_view> lines = split(complaints, '\n');
+    const std::string place = place_of_complaint(path, lines.empty() ? "" : lines.back());
+    const auto umask = result.extract("LEVERET_UMASK");
+    if (umask.empty())
+        return fault(
+            place, "the shell stops before the end of the file; run it with sh to see why");
+    EnvironmentFile out{
+        with_changes(inherited, result, script),
+        parse_number<mode_t>(umask.mapped(), 8).value_or(0)};
+    if (complaints.empty()) return out;
+    constexpr std::string_view kFailed = "a command has failed; run the file with sh to see why";
+    for (const auto& [name, value] : out.variables)
+        if (value.empty() && std::ranges::contains(kGuardedVariables, name) &&
+            script.contains(name.substr(kPrefix.size()) + '='))
+            return fault(place, fmt::format("{} is empty, and {}", name, kFailed));
+    out.warnings.push_back(fault(place, kFailed).message);
+    return out;
 }
 
 }  // namespace lvt::broker

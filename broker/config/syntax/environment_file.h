@@ -1,10 +1,14 @@
-// Reads rabbitmq-env.conf, a file of environment variables that RabbitMQ's scripts source:
+// Reads rabbitmq-env.conf, a shell script that sets environment variables:
 //
-//   # a comment
-//   NODENAME=rabbit@mq                  sets RABBITMQ_NODENAME, unless the environment has it
+//   NODENAME=rabbit@$(hostname -s)      sets RABBITMQ_NODENAME, unless the environment has it
 //   export RABBITMQ_NODE_PORT="5673"    overrides the environment, because it has the prefix
-//   MNESIA_BASE=${HOME}/mnesia          expands existing variables
+//
+// As in RabbitMQ, /bin/sh runs it.
 #pragma once
+
+#include "protocol/base/result.h"
+
+#include <sys/types.h>
 
 #include <filesystem>
 #include <map>
@@ -13,10 +17,17 @@
 
 namespace lvt::broker {
 
-/// Adds the file's variables to `environment`. It adds to `faults` if the file is unreadable, and
-/// for each line that needs a shell or names an unset variable.
-void read_environment_file(
-    const std::filesystem::path& path, std::map<std::string, std::string>& environment,
-    std::vector<std::string>& faults);
+struct EnvironmentFile {
+    /// These are the inherited variables, with the file's changes.
+    std::map<std::string, std::string> variables;
+    /// The script has ended with this umask.
+    mode_t umask = 0;
+    std::vector<std::string> warnings = {};
+};
+
+/// It fails if the shell does not reach the end of the file, or if a failed command may have left
+/// an address, a path or a secret empty. Errors never quote the file, which may have passwords.
+[[nodiscard]] Result<EnvironmentFile> run_environment_file(
+    const std::filesystem::path& path, const std::map<std::string, std::string>& inherited);
 
 }  // namespace lvt::broker

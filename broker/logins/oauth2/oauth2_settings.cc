@@ -146,12 +146,16 @@ Result<OAuthProvider> read_provider(KeyTree& keys, std::string_view prefix) {
     LVT_TRY(read_https(keys["https"], out));
     LVT_TRY(read_static_keys(keys["signing_keys"], out));
     keys["default_key"].read(out.default_key);
+    // The list says what is allowed, so one algorithm that the broker has is enough.
+    Result<void> unusable;
     for (auto& [number, item] : keys["algorithms"].below) {
         if (!item.value()) continue;
-        const std::string& name = item.setting->value;
-        LVT_TRY(item.check(is_signature_algorithm(name) ? "" : "an algorithm such as RS256"));
-        out.algorithms.insert(name);
+        if (is_signature_algorithm(item.setting->value))
+            out.algorithms.insert(item.setting->value);
+        else
+            unusable = item.check("an algorithm such as RS256");
     }
+    if (out.algorithms.empty()) LVT_TRY(unusable);
     // The web page's login uses these.
     for (const char* word : {"authorization_endpoint", "token_endpoint", "end_session_endpoint"})
         keys[word].is_read = true;

@@ -2,6 +2,7 @@
 
 #include "broker/net/tls/tls_names.h"
 
+#include <fmt/ranges.h>
 #include <openssl/ssl.h>
 #include <sys/stat.h>
 
@@ -41,6 +42,13 @@ Result<std::shared_ptr<TlsContext>> TlsContext::load(
     // Looked at before they are read: what changes in between is seen as a change.
     context->seen_ = context->look_at_files();
     LVT_TRY_ASSIGN(context->current_, make_ssl_context(context->config_));
+    const auto lacking = ciphers_left_out(context->current_.get(), context->config_);
+    if (!lacking.empty())
+        log.log(
+            LogLevel::warning,
+            "{}.ciphers: these are unknown or too weak, and are not offered: {}",
+            context->config_.key,
+            fmt::join(lacking, ", "));
     context->next_look_ = clock.now().monotonic + kLookInterval;
     return context;
 }

@@ -84,5 +84,8 @@ private:
 
 /// A TLS context made of `config` without anything that outlives it; for TlsContext and for tests of configurations.
 [[nodiscard]] Result<SslContextPtr> make_ssl_context(const TlsConfig& config);
+/// Returns the configured cipher suites that the context does not offer.
+[[nodiscard]] std::vector<std::string> ciphers_left_out(
+    ssl_ctx_st* context, const TlsConfig& config);
 
 }  // namespace lvt::broker

@@ -225,18 +225,20 @@ Result<void> use_ciphers(SSL_CTX* context, const TlsConfig& config) {
         return fault(config, "ciphers", reason());
     }
     // What the names are looked up in: neither anonymous ciphers nor those with secrets that nobody has been given, which would be
-    // taken here and refused to every client.
-    SSL_CTX_set_cipher_list(context, "ALL:!aNULL:!PSK:!SRP");
+    // taken here and refused to every client. The same holds for DHE, which needs parameters.
+    SSL_CTX_set_cipher_list(context, "ALL:!aNULL:!PSK:!SRP:!kDHE");
     std::string list;
     std::string suites;
     for (const std::string& name : config.ciphers) {
         const SSL_CIPHER* const cipher = find_cipher(context, name);
-        if (!cipher)
-            return fault(config, "ciphers", fmt::format("'{}' is unknown or too weak", name));
+        // The list says what is allowed, so it may name suites that the broker lacks.
+        if (!cipher) continue;
         const bool new_kind = SSL_CIPHER_get_kx_nid(cipher) == NID_kx_any;
         std::string& to = new_kind ? suites : list;
         to += (to.empty() ? "" : ":") + std::string(SSL_CIPHER_get_name(cipher));
     }
+    if (list.empty() && suites.empty())
+        return fault(config, "ciphers", "all of them are unknown or too weak");
     // A version without a cipher is not spoken.
     if (suites.empty()) SSL_CTX_set_max_proto_version(context, TLS1_2_VERSION);
     if (list.empty()) SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION);
@@ -313,6 +315,12 @@ Result<SslContextPtr> make_one(const TlsConfig& config, const TlsIdentity& ident
 }
 
 }  // namespace
+
+std::vector<std::string> ciphers_left_out(SSL_CTX* context, const TlsConfig& config) {
+    std::vector<std::string> names = config.ciphers;
+    std::erase_if(names, [context](const std::string& one) { return find_cipher(context, one); });
+    return names;
+}
 
 Result<SslContextPtr> make_ssl_context(const TlsConfig& config) {
     Result<SslContextPtr> context = make_one(config, config.identity);

@@ -17,6 +17,7 @@ if(TARGET leveret_config)
             load/security_config_test.cc
             load/strict_loading_test.cc
             host/text_file_test.cc
+            load/tolerant_loading_test.cc
             values_test.cc
         LIBRARIES leveret_built_in_features)
 endif()

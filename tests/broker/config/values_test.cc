@@ -103,7 +103,7 @@ TEST(Values, ListenAddresses) {
         EXPECT_EQ(out, address) << text;
     }
     ListenAddress out;
-    for (const char* text : {"", ":", ":5672", "localhost:5672", "1.2.3:5672", "[]:1", "5672 "})
+    for (const char* text : {"", ":", ":5672", "host:5672", "1.2.3:5672", "[]:1", "5672 "})
         EXPECT_NE(parse_listen_address(text, out), "") << text;
 }
 

@@ -300,6 +300,14 @@ class Restarts(ShovelCase):
         self.addCleanup(self.end_broker, copy.start())
         self.wait(lambda: "--isolated" in shovel_rounds.ctl(copy, "shovel_status"))
 
+    def test_an_isolated_broker_runs_the_shovels_of_its_own_directory(self):
+        self.declare("in", "out")
+        self.shovel()
+        self.await_running()
+        self.broker.prefix = ("sh", "-c", 'exec "$@" --isolated', "sh")
+        self.restart()
+        self.await_running()
+
     def test_an_offset_header_in_a_queue_is_only_content(self):
         self.declare("in", "out")
         self.shovel()

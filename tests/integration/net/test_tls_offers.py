@@ -186,7 +186,7 @@ class WrongSettings(unittest.TestCase):
                  "ssl_options.crl_check"),
                 (["ssl_options.versions.1=tlsv1.1"], "ssl_options.versions"),
                 (["ssl_options.versions.1=sslv3"], "ssl_options.versions"),
-                (["ssl_options.versions.1=tlsv9"], "ssl_options.versions.1"),
+                (["ssl_options.versions.1=tlsv9"], "ssl_options.versions"),
                 (["ssl_options.ciphers.1=RC4-SHA"], "ssl_options.ciphers"),
                 (["ssl_options.ciphers.1=NULL-SHA256"], "ssl_options.ciphers"),
                 (["ssl_options.ciphers.1=AECDH-AES128-SHA"], "ssl_options.ciphers"),

@@ -1,7 +1,9 @@
 """What the broker says when it starts: what it runs on, and with the usual
 mistakes their cause, the way out, and an exit code that ends restarts."""
 
+import json
 import os
+import re
 import shutil
 import subprocess
 import tempfile
@@ -126,6 +128,43 @@ class StartMessagesTest(unittest.TestCase):
         conf = self.directory / "leveret.conf"
         conf.write_text("listeners.ssl.1 = 127.0.0.1:0\nssl_options.certfile = /nowhere\n")
         self.assertIn(f"{conf}:2: ssl_options.certfile: ", self.refused("--config", conf))
+
+    def test_one_start_names_all_mistakes_in_settings_and_files(self):
+        conf = self.directory / "leveret.conf"
+        files = ("listeners.ssl.1 = 127.0.0.1:0\nssl_options.certfile = /no/cert\n"
+                 "ssl_options.keyfile = /no/key\nload_definitions = /no/file\n")
+        for more, lines in (("", "234"), ("heartbeat = soon\nnonsense\n", "23456")):
+            conf.write_text(files + more)
+            said = self.refused("--config", conf)
+            self.assertEqual(list(lines), sorted(
+                re.findall(rf"^leveret: {re.escape(str(conf))}:(\d)", said, re.M)), said)
+
+    def test_a_detached_start_fails_with_its_import(self):
+        definitions = self.directory / "definitions.json"
+        definitions.write_text(json.dumps({"vhosts": [{"name": "/"}], "queues": [
+            {"name": "q", "arguments": {"x-message-ttl": "soon"}}]}))
+        member = ["cluster.secret=secret", "cluster.listener=127.0.0.1:0",
+                  "cluster_formation.target_cluster_size_hint=3"]
+        for settings in (["log.console=false"], member):
+            words = [word for one in (f"load_definitions={definitions}", *settings)
+                     for word in ("--set", one)]
+            self.assertIn("x-message-ttl", self.refused("--detached", *words))
+            shutil.rmtree(self.data, ignore_errors=True)
+
+    def test_an_invalid_sqs_attribute_fails_the_import(self):
+        definitions = self.directory / "definitions.json"
+        for value, named in (({"attributes": {"VisibilityTimeout": -1}}, "VisibilityTimeout"),
+                             ({"attributes": {"VisibiltyTimeout": 1}}, "VisibiltyTimeout"),
+                             ({"attributes": {"Policy": "{"}}, "Policy"),
+                             ({"Attributes": {}}, "'attributes'")):
+            definitions.write_text(json.dumps(
+                {"parameters": [{"component": "sqs-queue", "name": "q", "value": value}]}))
+            self.assertIn(named, self.refused("--set", f"load_definitions={definitions}"))
+
+    def test_rabbitmqctl_has_the_option_version(self):
+        (self.directory / "rabbitmqctl").symlink_to(os.path.abspath(LEVERET))
+        said = subprocess.check_output([self.directory / "rabbitmqctl", "--version"], text=True)
+        self.assertRegex(said, r"^\d+\.\d+\.\d+\n$")
 
     def test_advanced_config_beside_the_main_file_applies_wholly(self):
         conf = self.directory / "leveret.conf"

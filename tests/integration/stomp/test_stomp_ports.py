@@ -194,7 +194,7 @@ class Operators(StompCase):
         for key, value in (("stomp.listeners.tcp.1", f"127.0.0.1:{holder.number}"),
                            ("mqtt.listeners.tcp.1", f"127.0.0.1:{holder.number}"),
                            ("stomp.max_frame_size", "much")):
-            broker = Broker(settings=[f"{key}={value}"])
+            broker = Broker(settings=["stomp.listeners.tcp.2=127.0.0.1:0", f"{key}={value}"])
             self.addCleanup(broker.log.close)
             self.assertRaisesRegex(RuntimeError, f"(?s)exit 78.*{key}: ", broker.start)
 

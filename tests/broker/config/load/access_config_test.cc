@@ -135,12 +135,9 @@ TEST_F(AccessConfig, TheOldListenerOfTheHttpApiSpeaksTls) {
     EXPECT_FALSE(load().management.tls.fail_if_no_peer_cert);
 }
 
-TEST_F(AccessConfig, TheOldListenerDoesNotStayPlainBesideItsTlsOptions) {
+TEST_F(AccessConfig, TheOldListenersTlsOptionsNeedItsSwitch) {
     set("management.listener.ssl_opts.verify", "verify_peer");
-    EXPECT_EQ(
-        error(),
-        "--set: management.listener.ssl_opts.verify is not supported; remove it, or set "
-        "management.listener.ssl = true");
+    EXPECT_TRUE(warns_of(load(), "has no effect: management.listener.ssl is not true"));
 }
 
 TEST_F(AccessConfig, TheOldListenerTakesAmqpsCertificateAndItsOwnPort) {
@@ -160,7 +157,7 @@ TEST_F(AccessConfig, ACertificateOfTheHttpApiIsEnoughToServeItOverTls) {
     EXPECT_EQ(management.listener, std::nullopt);
     EXPECT_EQ(management.tls_listener, (ListenAddress{"::", 15671}));
     sources_.files.clear();
-    file("management.ssl.verify = verify_peer\n");
+    file("management.ssl.depth = 2\n");
     EXPECT_EQ(error(), "DIR/r.conf:1: management.ssl.certfile: a TLS listener needs it");
 }
 
@@ -178,6 +175,8 @@ TEST_F(AccessConfig, SqsIsServedWithAndWithoutTls) {
 
 TEST_F(AccessConfig, ACertificateOfSqsNeedsAPort) {
     set("sqs.ssl.certfile", "/c.pem");
+    EXPECT_TRUE(warns_of(load(), "has no effect without sqs.ssl.port"));
+    set("sqs.tcp.port", "9324");
     EXPECT_EQ(error(), "--set: sqs.ssl.certfile: has no effect without sqs.ssl.port");
 }
 
@@ -213,12 +212,15 @@ TEST_F(AccessConfig, ImagesCertificatesServeNoHttpApiThatNobodyAsksFor) {
 }
 
 TEST_F(AccessConfig, HalfOfTheImagesTlsIsRefused) {
-    // Its own defaults ask for nothing.
-    environment("RABBITMQ_SSL_VERIFY", "verify_peer");
+    environment("RABBITMQ_SSL_VERIFY", "verify_none");
     EXPECT_EQ(load().listeners.size(), 1u);
-    environment("RABBITMQ_SSL_KEYFILE", "/k");
-    EXPECT_EQ(
-        error(), "environment RABBITMQ_SSL_KEYFILE: RABBITMQ_SSL_CERTFILE is missing beside it");
+    for (const auto& [name, value] :
+         {std::pair<std::string, std::string>("RABBITMQ_SSL_KEYFILE", "/k"),
+          {"RABBITMQ_SSL_VERIFY", "verify_peer"},
+          {"RABBITMQ_SSL_FAIL_IF_NO_PEER_CERT", "true"}}) {
+        sources_.environment = {{name, value}};
+        EXPECT_EQ(error(), "environment " + name + ": RABBITMQ_SSL_CERTFILE is missing beside it");
+    }
 }
 
 TEST_F(AccessConfig, PeersConnectWhereTheDistributionListens) {
@@ -330,7 +332,7 @@ TEST_F(AccessConfig, ALineThatIsNoneMayHoldAPassword) {
 }
 
 TEST_F(AccessConfig, MetricsOverTlsNeedACertificate) {
-    for (const char* const line : {"ssl.port = 15691", "ssl.verify = verify_peer"}) {
+    for (const char* const line : {"ssl.port = 15691", "ssl.depth = 2"}) {
         sources_.files.clear();
         file(std::string("prometheus.enabled = true\nprometheus.") + line);
         EXPECT_EQ(error(), "DIR/r.conf:2: prometheus.ssl.certfile: a TLS listener needs it");

@@ -60,6 +60,8 @@ class BadValues : public LoadConfig, public testing::WithParamInterface<BadValue
 TEST_P(BadValues, IsNamed) {
     const BadValue& bad = GetParam();
     file(std::string{bad.key} + " = " + bad.value + "\n");
+    // The keys of TLS count only beside a listener.
+    file("management.ssl.certfile = /c\nssl_options.certfile = /c\n", "tls.conf");
     EXPECT_EQ(
         error(),
         std::string{"DIR/r.conf:1: "} + bad.key + ": expected " + bad.expected + ", got '" +
@@ -95,12 +97,9 @@ INSTANTIATE_TEST_SUITE_P(
         BadValue{"loopback_users.guest", "none", kBoolean},
         BadValue{"listeners.ssl", "5671", "none"}, BadValue{"listeners.ssl.1", "host:1", kPort},
         BadValue{"ssl_options.verify", "true", "one of verify_none, verify_peer"},
-        BadValue{
-            "ssl_options.versions.1", "tls1", "one of tlsv1.3, tlsv1.2, tlsv1.1, tlsv1, sslv3"},
         BadValue{"ssl_options.depth", "-1", "an integer from 0 to 255"},
         BadValue{"ssl_options.crl_check", "maybe", "one of false, true, peer, best_effort"},
         BadValue{"ssl_handshake_timeout", "0", "milliseconds from 1 to 2147483647, or infinity"},
-        BadValue{"auth_mechanisms.1", "GSSAPI", "one of PLAIN, AMQPLAIN, EXTERNAL"},
         BadValue{
             "proxy_protocol.trusted.1",
             "10.0.0.0/33",
@@ -181,7 +180,7 @@ TEST_F(ConfigErrors, CompatibilityHasTwoValues) {
 }
 
 TEST_F(ConfigErrors, SourcesOfRevocationListsAreNotPassedOver) {
-    file("ssl_options.crl_sources.0 = dir\n");
+    file("ssl_options.crl_sources.0 = dir\nlisteners.ssl.1 = 1\nssl_options.certfile = /c\n");
     EXPECT_EQ(
         error(),
         "DIR/r.conf:1: ssl_options.crl_sources.0 is not supported; remove it, and append the "
@@ -223,7 +222,7 @@ TEST_F(ConfigErrors, KeysOfPeerDiscoveryAreCheckedAndKept) {
         "DIR/r.conf:3: cluster_formation.etcd.ssl_options.depth has no effect: libcurl's way is "
         "fixed");
     sources_.files.clear();
-    file("cluster_formation.etcd.node_ttl = 3\n");
+    file("cluster_formation.etcd.node_ttl = 3\ncluster_formation.peer_discovery_backend = etcd");
     EXPECT_EQ(
         error(),
         "DIR/r.conf:1: cluster_formation.etcd.node_ttl: expected an integer from 15 to 86400, got "

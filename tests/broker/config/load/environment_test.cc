@@ -44,10 +44,10 @@ TEST_F(Environment, AVariableAndItsFileExcludeEachOther) {
 }
 
 TEST_F(Environment, EmptyVariablesCountAsAbsent) {
-    environment("RABBITMQ_DEFAULT_USER", "");
+    environment("RABBITMQ_DEFAULT_VHOST", "");
     environment("RABBITMQ_NODE_PORT", "");
     const Config config = load();
-    EXPECT_EQ(config.default_user.name, "guest");
+    EXPECT_EQ(config.default_user.vhost, "/");
     EXPECT_EQ(config.listeners.front().port, 5672);
 }
 

@@ -4,6 +4,8 @@
 #include "broker/config/load/load_config.h"
 #include "tests/broker/config/load/load_config_fixture.h"
 
+#include <sys/stat.h>
+
 namespace lvt::broker {
 namespace {
 
@@ -77,11 +79,11 @@ TEST_F(ImageTest, ErlangsFilesAreFoundAsRabbitmqFindsThem) {
     // The old format stands alone.
     put("etc/rabbitmq/rabbitmq.config", "[{rabbit, [{heartbeat, 50}]}].");
     for (const std::string other : {"rabbitmq.conf", "advanced.config"}) {
-        EXPECT_EQ(
-            refusal(),
-            "DIR/etc/rabbitmq/" + other +
+        EXPECT_TRUE(
+            refusal().starts_with(
+                "DIR/etc/rabbitmq/" + other +
                 ": RabbitMQ does not read it beside DIR/etc/rabbitmq/rabbitmq.config; merge the "
-                "two files, or remove one");
+                "two files, or remove one"));
         fs::remove(directory_ / "etc/rabbitmq" / other);
     }
     EXPECT_EQ(start().heartbeat_s, 50);
@@ -94,15 +96,13 @@ TEST_F(ImageTest, ErlangsFilesAreFoundAsRabbitmqFindsThem) {
 
 TEST_F(ImageTest, AFileThatAVariableNamesMustExist) {
     for (const std::string name :
-         {"CONFIG_FILE",
-          "CONFIG_FILES",
-          "ADVANCED_CONFIG_FILE",
-          "CONF_ENV_FILE",
-          "ENABLED_PLUGINS_FILE"}) {
+         {"CONFIG_FILE", "CONFIG_FILES", "ADVANCED_CONFIG_FILE", "CONF_ENV_FILE"}) {
         const std::string said = refusal({{"RABBITMQ_" + name, directory_ / "none"}});
         EXPECT_TRUE(said.starts_with("environment RABBITMQ_" + name + ": DIR/none")) << said;
         EXPECT_TRUE(said.ends_with("does not exist; create it, or unset the variable")) << said;
     }
+    // rabbitmq-plugins creates this one.
+    EXPECT_EQ(refusal({{"RABBITMQ_ENABLED_PLUGINS_FILE", directory_ / "none"}}), "no error");
 }
 
 TEST_F(ImageTest, AFailedMountStopsTheStart) {
@@ -191,15 +191,39 @@ TEST_F(ImageTest, RabbitmqEnvConfIsPartOfTheEnvironment) {
     EXPECT_EQ(start({{"RABBITMQ_NODENAME", "mine@h"}}).node_name, "mine@h");
 }
 
-TEST_F(ImageTest, ALineOfRabbitmqEnvConfThatCannotBeEvaluatedStopsTheStart) {
+TEST_F(ImageTest, AShellRunsRabbitmqEnvConf) {
+    put("etc/rabbitmq/rabbitmq-env.conf",
+        "\xef\xbb\xbfumask 0027\r\n"
+        "NODENAME=hare@$(echo field | tr e E)\r\n"
+        "if true; then NODE_PORT=${NODE_PORT:-1}; fi\n"
+        "MNESIA_DIR=$MNESIA_BASE/a\n"
+        "ERL_PATH=`no-such-program`\n"
+        "echo noise\n");
+    const mode_t before = ::umask(0);
+    const Config config = start({{"NODE_PORT", "2"}, {"DEFAULT_USER", "not-in-the-file"}});
+    EXPECT_EQ(::umask(before), 0027u);
+    EXPECT_EQ(config.node_name, "hare@fiEld");
+    EXPECT_EQ(config.listeners.front().port, 2);
+    EXPECT_EQ(config.data_dir, "/var/lib/rabbitmq/mnesia/a");
+    EXPECT_EQ(config.default_user.name, "guest");
+    ASSERT_EQ(config.warnings.size(), 1u);
+    EXPECT_TRUE(config.warnings[0].contains("a command has failed"));
+}
+
+TEST_F(ImageTest, RabbitmqEnvConfStopsTheStartIfAValueIsLost) {
     for (const std::string line :
-         {"NODENAME=`hostname`",
-          "if true; then",
-          "DEFAULT_PASS=$(cat x)",
-          "MNESIA_BASE=$UNSET/a"}) {
+         {"if true; then", "DEFAULT_PASS='s3cret", "exit 0", "NODE_IP_ADDRESS=$(s3cret)"}) {
         put("etc/rabbitmq/rabbitmq-env.conf", "\n" + line);
-        EXPECT_TRUE(refusal().starts_with("DIR/etc/rabbitmq/rabbitmq-env.conf:2: ")) << line;
+        const std::string said = refusal();
+        EXPECT_TRUE(said.starts_with("DIR/etc/rabbitmq/rabbitmq-env.conf:")) << said;
+        EXPECT_FALSE(said.contains("s3cret")) << said;
     }
+}
+
+TEST_F(ImageTest, RootRunsRabbitmqEnvConfAsItsOwner) {
+    const std::string path = put("etc/rabbitmq/rabbitmq-env.conf", "NODENAME=$(id -u)@h\n");
+    if (::geteuid() != 0 || ::chown(path.c_str(), 999, 999) != 0) GTEST_SKIP() << "needs root";
+    EXPECT_EQ(start().node_name, "999@h");
 }
 
 TEST_F(ImageTest, ThePidFileIsWhereRabbitmqHasIt) {

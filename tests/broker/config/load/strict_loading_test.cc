@@ -14,6 +14,15 @@ protected:
         sources_.files.clear();
         file(text, name);
     }
+    /// The keys of a part count only while it is on.
+    void turn_parts_on() {
+        sources_.set = {
+            {"listeners.ssl.1", "1"},
+            {"ssl_options.certfile", "/c"},
+            {"management.tcp.port", "2"},
+            {"web_mqtt.tcp.port", "3"},
+            {"web_stomp.tcp.port", "4"}};
+    }
     void expect_error(std::string_view start, std::string_view part) {
         const std::string said = error();
         EXPECT_TRUE(said.starts_with(start) && said.contains(part)) << part << " in " << said;
@@ -89,30 +98,38 @@ TEST_F(StrictLoading, ATypoInAnyKeyIsRefused) {
 }
 
 TEST_F(StrictLoading, AnInvalidValueOfAProtocolIsRefused) {
+    turn_parts_on();
     for (const std::string line :
          {"mqtt.prefetch = 100000", "stomp.max_frame_size = much", "web_mqtt.tcp.ip = host"}) {
         only_file(line);
         expect_error("DIR/r.conf:1: " + line.substr(0, line.find(' ')), "expected");
     }
+    sources_.set.clear();
     only_file("mqtt.listeners.ssl.1 = 8883\n");
     expect_error("DIR/r.conf:1: ssl_options.certfile", "needs it");
-    only_file("web_stomp.ssl.certfile = /c\n");
+    only_file("web_stomp.ssl.certfile = /c\nweb_stomp.tcp.port = 1\n");
     expect_error("DIR/r.conf:1: web_stomp.ssl.certfile", "web_stomp.ssl.port");
 }
 
 TEST_F(StrictLoading, ARestrictionThatTheBrokerLacksIsRefused) {
+    turn_parts_on();
     for (const std::string key :
          {"trust_store.directory",
           "web_mqtt.allow_origins.1",
           "mqtt.retained_message_store.max_messages",
           "web_stomp.strict_origin_validation",
           "ssl_options.cacerts.1",
-          "auth_oauth2.resource_servers.a.scope_pattern_syntax",
-          "auth_ldap.ssl_options.crl_check",
-          "cluster_formation.etcd.ssl_options.crl_check",
-          "amqp_client.ssl_options.versions.1",
-          "definitions.https.url"}) {
+          "amqp_client.ssl_options.versions.1"}) {
         only_file(key + " = true\n");
+        expect_error("DIR/r.conf:1: " + key + " is not supported; ", "remove it");
+    }
+    for (const auto& [key, turns_on] :
+         {std::pair<std::string, std::string>(
+              "auth_oauth2.resource_servers.a.require_exp", "auth_backends.1 = oauth2"),
+          {"auth_ldap.ssl_options.crl_check", "auth_backends.1 = ldap"},
+          {"cluster_formation.etcd.ssl_options.crl_check",
+           "cluster_formation.peer_discovery_backend = etcd"}}) {
+        only_file(fmt::format("{} = true\n{}", key, turns_on));
         expect_error("DIR/r.conf:1: " + key + " is not supported; ", "remove it");
     }
     only_file(
@@ -126,6 +143,7 @@ TEST_F(StrictLoading, ARestrictionThatTheBrokerLacksIsRefused) {
 }
 
 TEST_F(StrictLoading, ATermIsAppliedIdleOrRefused) {
+    turn_parts_on();
     const std::pair<const char*, const char*> cases[] = {
         {"rabbit, [{loopback_user, []}]", "unknown term rabbit.loopback_user"},
         {"rabit, [{heartbeat, 1}]", "unknown term rabit.heartbeat"},

@@ -139,7 +139,7 @@ TEST_F(EncryptedConfig, ErrorsNameTheKeyAndShowNothing) {
     EXPECT_EQ(
         error(),
         "--set: config_entry_decoder.cipher: expected aes_128_cbc, aes_192_cbc or aes_256_cbc, "
-        "got 'rot13'");
+        "got 'rot13'\nDIR/r.conf:1: heartbeat: expected an integer from 0 to 65535, got '...'");
 }
 
 TEST_F(EncryptedConfig, OnlyThisPrefixIsSpecial) {

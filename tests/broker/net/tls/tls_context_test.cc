@@ -87,7 +87,7 @@ TEST_F(TlsContextTest, WeakCiphersAreNotSpoken) {
 }
 
 TEST_F(TlsContextTest, ConfiguredCiphersAreTheOnlyOnes) {
-    config_.ciphers = {"TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"};
+    config_.ciphers = {"ECDH-RSA-AES256-GCM-SHA384", "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256"};
     const auto context = load();
     TlsPair pair(*context, {});
     ASSERT_TRUE(pair.shake_hands());
@@ -180,7 +180,7 @@ TEST_F(TlsContextTest, MissingAndWrongFilesNameTheirKey) {
     EXPECT_TRUE(error().starts_with("ssl_options.certfile: ")) << error();
     config_ = good;
     config_.ciphers = {"RC4-SHA"};
-    EXPECT_EQ(error(), "ssl_options.ciphers: 'RC4-SHA' is unknown or too weak");
+    EXPECT_EQ(error(), "ssl_options.ciphers: all of them are unknown or too weak");
 }
 
 TEST_F(TlsContextTest, EncryptedKeyNeedsItsPassword) {
