@@ -85,8 +85,6 @@ private:
 struct DnsResolver::State {
     DnsOptions options;
     ares_channel channel = nullptr;
-    /// /etc/resolv.conf is read when a channel is made, and may have been written since.
-    bool outdated = false;
     boost::asio::io_context context;
     /// Keeps the context waiting for a timeout even when c-ares has no socket open.
     boost::asio::executor_work_guard<boost::asio::io_context::executor_type> work{
@@ -114,16 +112,15 @@ struct DnsResolver::State {
         if (!servers.empty() &&
             ares_set_servers_ports_csv(channel, servers.c_str()) != ARES_SUCCESS)
             return permanent(fmt::format("dns: '{}' is no list of servers", servers));
-        outdated = false;
         return {};
     }
 
     DiscoveryResult<DnsAnswer> ask(const std::string& name, int type, std::string_view kind) {
         static const DiscoveryError kCancelled{Failure::cancelled, "cancelled"};
-        if (outdated || !channel) {
-            DiscoveryResult<void> opened = open();
-            if (opened.has_error()) return std::move(opened).error();
-        }
+        // Each query gets a new channel, because one of c-ares 1.31 or later caches answers. The
+        // option against that is unknown to a program that was built with an earlier version.
+        if (DiscoveryResult<void> opened = open(); opened.has_error())
+            return std::move(opened).error();
         DnsAnswer answer;
         ares_query(channel, name.c_str(), ns_c_in, type, take_answer, &answer);
         try {
@@ -142,7 +139,6 @@ struct DnsResolver::State {
             fmt::format("dns: {} records of {}: {}", kind, name, ares_strerror(answer.status));
         if (answer.status == ARES_EBADNAME || answer.status == ARES_EBADSTR)
             return permanent(std::move(message));
-        outdated = true;
         return transient(std::move(message));
     }
 

@@ -1,6 +1,6 @@
 // DnsResolver: questions to DNS servers, through c-ares; not to /etc/hosts. One thread; cancel() from any.
 //
-// Truncated answers are asked for again over TCP. After a failure /etc/resolv.conf is read again: a node may start before its network is configured.
+// Truncated answers are asked for again over TCP. Nothing is cached, not even /etc/resolv.conf: a node may start before its network or its records exist.
 #pragma once
 
 #include "cluster/discovery/discovery_error.h"

@@ -71,6 +71,16 @@ class TestDns(Case):
         self.assertEqual(self.node("hostname=none.test").do("list"), {"candidates": []})
         self.assertEqual(self.node("srv=_none._tcp.test").do("list"), {"candidates": []})
 
+    def test_a_record_that_has_changed_is_seen_before_its_time_to_live_ends(self):
+        """This can fail only with c-ares 1.31 or later, which has a cache."""
+        self.start("--local-ttl=900", "--srv-host=_amqp._tcp.test,a.agents.test,31001,0")
+        node = self.node("srv=_amqp._tcp.test")
+        self.assertEqual(node.names(), ["rabbit@a"])
+        self.server.kill()
+        self.server.wait()
+        self.process([*self.words, "--srv-host=_amqp._tcp.test,b.agents.test,31001,0"])
+        until(lambda: len(node.ask("list").get("ok", {}).get("candidates", [])) == 2, "b is seen")
+
     def test_a_server_that_refuses_is_transient(self):
         self.start()
         self.assert_fails(self.node("hostname=example.org").ask("list"), "transient", "example.org")
