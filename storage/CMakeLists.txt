@@ -1,9 +1,11 @@
 # Everything but RocksDB: what an in-memory broker and a simulation need.
 leveret_library(leveret_storage
     SOURCES
+        bad_blocks.cc
         crc32c.cc
         descriptors.cc
         durable_file.cc
+        file_copy.cc
         live_index.cc
         owned_entries.cc
         posix_fs.cc
@@ -23,6 +25,7 @@ leveret_library(leveret_storage
         journal/segment_log_repair.cc
         rocksdb/chunk.cc
         rocksdb/state_codec.cc
+        scratch/free_space.cc
         scratch/scratch.cc
         store/ballast.cc
         store/large_commits.cc
@@ -33,6 +36,7 @@ leveret_library(leveret_rocks_store
     SOURCES
         rocksdb/chunk_db.cc
         rocksdb/compression_choice.cc
+        rocksdb/disk_files.cc
         rocksdb/live_filter.cc
         rocksdb/patient_files.cc
         rocksdb/process_exit.cc

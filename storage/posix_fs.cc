@@ -1,5 +1,6 @@
 #include "storage/posix_fs.h"
 
+#include "storage/bad_blocks.h"
 #include "storage/descriptors.h"
 
 #include <fcntl.h>
@@ -14,6 +15,7 @@
 #include <cerrno>
 #include <cstdio>
 #include <system_error>
+#include <utility>
 
 namespace lvt::storage {
 namespace {
@@ -38,6 +40,10 @@ auto uninterrupted(Call call) {
     return answer;
 }
 
+int open_path(const Path& path, int flags) {
+    return uninterrupted([&] { return ::open(path.c_str(), flags | O_CLOEXEC, 0640); });
+}
+
 class PosixFile final : public File {
 public:
     PosixFile(int descriptor, Path path) : descriptor_(descriptor), path_(std::move(path)) {}
@@ -48,10 +54,8 @@ public:
     Result<std::size_t> read(std::uint64_t offset, char* to, std::size_t size) override {
         std::size_t done = 0;
         while (done < size) {
-            const ssize_t got = transfer([&] {
-                return ::pread(
-                    descriptor_, to + done, size - done, static_cast<off_t>(offset + done));
-            });
+            const ssize_t got = read_once(offset + done, to + done, size - done);
+            if (got < 0 && suggests_bad_block(errno)) return reread(offset, {to, size});
             if (got < 0) return failed("read", path_, errno);
             if (got == 0) break;
             done += static_cast<std::size_t>(got);
@@ -60,16 +64,12 @@ public:
     }
 
     Result<void> write(std::uint64_t offset, ByteView bytes) override {
-        while (!bytes.empty()) {
-            const ssize_t put = transfer([&] {
-                return ::pwrite(
-                    descriptor_, bytes.data(), bytes.size(), static_cast<off_t>(offset));
-            });
-            if (put < 0) return failed("write", path_, errno);
-            bytes.remove_prefix(static_cast<std::size_t>(put));
-            offset += static_cast<std::uint64_t>(put);
-        }
-        return {};
+        const int error = write_all(offset, bytes);
+        if (error == 0) return {};
+        const bool has_whole_blocks = offset % kBlockBytes == 0 && bytes.size() % kBlockBytes == 0;
+        if (has_whole_blocks || !suggests_bad_block(error)) return failed("write", path_, error);
+        LVT_TRY_ASSIGN(const std::uint64_t old_size, size());
+        return replace_blocks(offset, bytes, std::max(old_size, offset + bytes.size()));
     }
 
     Result<void> write_parts(std::uint64_t offset, std::span<const ByteView> parts) override {
@@ -88,9 +88,8 @@ public:
                     static_cast<int>(count),
                     static_cast<off_t>(offset));
             });
-            if (put < 0) return failed("write", path_, errno);
-            // A short write tells by its rest what is wrong.
-            if (static_cast<std::size_t>(put) < bytes) return File::write_parts(offset, parts);
+            // After a failed or short write, the single parts tell what is wrong.
+            if (std::cmp_less(put, bytes)) return File::write_parts(offset, parts);
             offset += bytes;
             parts = parts.subspan(count);
         }
@@ -118,9 +117,11 @@ public:
     }
 
     Result<void> truncate(std::uint64_t size) override {
-        if (uninterrupted([&] { return ::ftruncate(descriptor_, static_cast<off_t>(size)); }) != 0)
-            return failed("truncate", path_, errno);
-        return {};
+        const int error = resize(size);
+        if (error == 0) return {};
+        // The kernel zeroes the rest of the last block, which is a write to a part of it.
+        if (suggests_bad_block(error)) return replace_blocks(size, {}, size);
+        return failed("truncate", path_, error);
     }
 
     Result<void> release(std::uint64_t offset, std::uint64_t size) override {
@@ -155,6 +156,62 @@ public:
     }
 
 private:
+    ssize_t read_once(std::uint64_t offset, char* to, std::size_t size) {
+        return transfer([&] { return ::pread(descriptor_, to, size, static_cast<off_t>(offset)); });
+    }
+
+    /// Returns 0 or an errno.
+    int write_all(std::uint64_t offset, ByteView bytes) {
+        while (!bytes.empty()) {
+            const ssize_t put = transfer([&] {
+                return ::pwrite(
+                    descriptor_, bytes.data(), bytes.size(), static_cast<off_t>(offset));
+            });
+            if (put < 0) return errno;
+            bytes.remove_prefix(static_cast<std::size_t>(put));
+            offset += static_cast<std::uint64_t>(put);
+        }
+        return 0;
+    }
+
+    /// Returns 0 or an errno.
+    int resize(std::uint64_t size) const {
+        const auto length = static_cast<off_t>(size);
+        return uninterrupted([&] { return ::ftruncate(descriptor_, length); }) == 0 ? 0 : errno;
+    }
+
+    /// Repeats a read without the page cache, in which a bad block also fails its neighbours.
+    Result<std::size_t> reread(std::uint64_t offset, std::span<char> to) {
+        // A file system that has shut down fails here, so its files are not taken for damaged.
+        const int descriptor = open_path(path_, O_RDONLY);
+        if (descriptor < 0) return failed("read", path_, errno);
+        PosixFile direct(descriptor, path_);
+        direct.bypass_cache(true);
+        LVT_TRY_ASSIGN(const std::uint64_t end, size());
+        to = to.first(std::min<std::size_t>(to.size(), end - std::min(end, offset)));
+        LVT_TRY(reread_blocks(path_, offset, to, [&](std::uint64_t at, char* block) {
+            return direct.read_once(at, block, kBlockBytes) < 0 ? errno : 0;
+        }));
+        return to.size();
+    }
+
+    /// Writes the bytes as whole blocks, and sets the file's size. The kernel must read a block to
+    /// change a part of it, so this is the only way to write to a bad one.
+    Result<void> replace_blocks(std::uint64_t offset, ByteView bytes, std::uint64_t file_size) {
+        const std::uint64_t end = offset + bytes.size();
+        const std::size_t before = offset % kBlockBytes;
+        const std::size_t after = (kBlockBytes - end % kBlockBytes) % kBlockBytes;
+        Bytes blocks = Bytes(before, '\0').append(bytes).append(after, '\0');
+        LVT_TRY(read_past_damage(*this, offset - before, std::span(blocks).first(before)));
+        LVT_TRY(read_past_damage(*this, end, std::span(blocks).last(after)));
+        int error = write_all(offset - before, blocks);
+        // The later blocks go first, because they may share a page of the cache with this one.
+        if (error == 0 && file_size < end + after) error = resize(end + after);
+        if (error == 0 && file_size <= end + after) error = resize(file_size);
+        if (error != 0) return failed("write", path_, error);
+        return {};
+    }
+
     /// A file system may accept O_DIRECT and then refuse each transfer, because its blocks are larger than ours.
     template <class Call>
     ssize_t transfer(Call call) {
@@ -197,7 +254,7 @@ int PosixFs::with_descriptor(const std::function<int()>& call) const {
 Result<int> PosixFs::open_descriptor(const Path& path, int flags) const {
     int descriptor = -1;
     const int error = with_descriptor([&] {
-        descriptor = uninterrupted([&] { return ::open(path.c_str(), flags | O_CLOEXEC, 0640); });
+        descriptor = open_path(path, flags);
         return descriptor < 0 ? errno : 0;
     });
     if (error != 0) return failed("open", path, error);
@@ -256,7 +313,15 @@ Result<void> PosixFs::make_directory(const Path& directory) {
 }
 
 Result<void> PosixFs::sync_directory(const Path& directory) {
-    LVT_TRY_ASSIGN(const int descriptor, open_descriptor(directory, O_RDONLY | O_DIRECTORY));
+    int descriptor = -1;
+    const int refusal = with_descriptor([&] {
+        descriptor = open_path(directory, O_RDONLY | O_DIRECTORY);
+        return descriptor < 0 ? errno : 0;
+    });
+    // A directory that cannot be listed cannot be synced. It is the parent of one of ours, whose
+    // name ext4, XFS and btrfs make durable with the first sync of that directory itself.
+    if (refusal == EACCES) return {};
+    if (refusal != 0) return failed("open", directory, refusal);
     const int error = ::fsync(descriptor) == 0 ? 0 : errno;
     ::close(descriptor);
     // Some network file systems cannot sync a directory; there its changes are synchronous.
@@ -295,8 +360,7 @@ std::optional<std::uint64_t> PosixFs::free_inodes(const Path& directory) {
 }
 
 Result<std::unique_ptr<FileLock>> PosixFs::lock(const Path& path) {
-    const int descriptor =
-        uninterrupted([&] { return ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0640); });
+    const int descriptor = open_path(path, O_RDWR | O_CREAT);
     if (descriptor < 0) return failed("open", path, errno);
     auto held = std::make_unique<PosixLock>(descriptor);
     if (uninterrupted([&] { return ::flock(descriptor, LOCK_EX | LOCK_NB); }) == 0)

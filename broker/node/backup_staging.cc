@@ -1,6 +1,7 @@
 #include "broker/node/backup_staging.h"
 
 #include "broker/node/store_salvage.h"
+#include "storage/file_copy.h"
 #include "storage/journal/end_mark.h"
 #include "storage/owned_entries.h"
 #include "storage/posix_fs.h"
@@ -17,28 +18,19 @@ namespace {
 
 constexpr const char* kStagingDirectory = "restoring";
 
-Error staging_error(const std::filesystem::path& path, const std::error_code& error) {
-    return Error{ErrorKind::io, fmt::format("{}: {}", path.string(), error.message())};
-}
-
+/// Damage is found when the copy is opened, so a bad block in unused space costs nothing.
 Result<void> stage_file(
-    storage::Fs& files, const std::filesystem::path& from, const std::filesystem::path& to) {
-    std::error_code error;
-    std::filesystem::copy_file(from, to, error);
-    // A backup is often kept read-only.
-    using Options = std::filesystem::perm_options;
-    if (!error)
-        std::filesystem::permissions(to, std::filesystem::perms::owner_write, Options::add, error);
-    if (error) {
-        // A full volume can show as any error of the copy.
-        std::error_code ignored;
-        const std::uintmax_t free = std::filesystem::space(to.parent_path(), ignored).available;
-        const std::uintmax_t size = std::filesystem::file_size(from, ignored);
-        if (ignored || free >= size) return staging_error(from, error);
+    storage::Fs& files, const std::filesystem::path& from, const std::filesystem::path& to,
+    const std::atomic<bool>& cancelled) {
+    const auto check = [&cancelled]() -> Result<void> {
+        if (cancelled) return Error{ErrorKind::io, "the broker stops"};
+        return {};
+    };
+    const Result<void> copied = storage::copy_file(
+        files, {.from = from, .to = to, .check_cancelled = check, .is_verified = true});
+    if (copied.has_error() && copied.error().kind == ErrorKind::no_space)
         return Error{ErrorKind::no_space, "there is no space for a copy of " + from.string()};
-    }
-    LVT_TRY_ASSIGN(const auto file, files.open(to, storage::OpenMode::read));
-    LVT_TRY(file->sync());
+    LVT_TRY(copied);
     return to.extension() == ".sst" ? storage::check_table(to) : Result<void>();
 }
 
@@ -50,10 +42,8 @@ Result<void> stage_directory(
     const std::filesystem::path to = staging.data_dir / kStagingDirectory / name;
     LVT_TRY(files.make_directory(to));
     LVT_TRY_ASSIGN(const auto names, storage::OwnedEntries(staging.backup).list_in(name));
-    for (const std::string& file : names) {
-        if (cancelled) return Error{ErrorKind::io, "the broker stops"};
-        LVT_TRY(stage_file(files, staging.backup / name / file, to / file));
-    }
+    for (const std::string& file : names)
+        LVT_TRY(stage_file(files, staging.backup / name / file, to / file, cancelled));
     return files.sync_directory(to);
 }
 
@@ -119,10 +109,10 @@ Result<void> copy_and_salvage(
         LVT_TRY(check_replaceable(files, staging.data_dir, name));
         LVT_TRY(stage_directory(files, staging, name, cancelled));
     }
-    LVT_TRY(stage_file(files, backup / "FORMAT", target / "FORMAT"));
+    LVT_TRY(stage_file(files, backup / "FORMAT", target / "FORMAT", cancelled));
     // In the copy of a stopped broker, only this mark reveals that the journal's end is missing.
     if (const char* const mark = storage::EndMark::kName; storage::OwnedEntries(backup).has(mark))
-        LVT_TRY(stage_file(files, backup / mark, target / mark));
+        LVT_TRY(stage_file(files, backup / mark, target / mark, cancelled));
     LVT_TRY(salvage_staged(backup, target, log));
     return files.sync_directory(staging.data_dir);
 }

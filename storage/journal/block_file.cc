@@ -1,5 +1,7 @@
 #include "storage/journal/block_file.h"
 
+#include "storage/bad_blocks.h"
+
 #include <algorithm>
 #include <cstring>
 #include <memory>
@@ -51,24 +53,28 @@ bool BlockFile::bypass_cache(bool wanted) {
 Result<std::size_t> BlockFile::read(std::uint64_t offset, char* to, std::size_t size) {
     if (!bypasses_) return file_->read(offset, to, size);
     const Blocks blocks(offset % kBlockBytes + size);
+    std::optional<Error> damage;
+    const auto note = [&damage](const Error& error) { damage = damage.value_or(error); };
     std::size_t done = 0;
     while (done < size) {
         const std::size_t before = (offset + done) % kBlockBytes;
         const std::size_t asked = std::min(whole_blocks(before + size - done), blocks.size());
         LVT_TRY_ASSIGN(
-            const std::size_t got, file_->read(offset + done - before, blocks.data(), asked));
+            const std::size_t got,
+            read_past_damage(*file_, offset + done - before, {blocks.data(), asked}, note));
         const std::size_t useful = std::min(got - std::min(got, before), size - done);
         std::memcpy(to + done, blocks.data() + before, useful);
         done += useful;
         if (got < asked) break;
     }
+    if (damage) return *std::move(damage);
     return done;
 }
 
 Result<void> BlockFile::find_tail(std::uint64_t offset) {
     if (std::exchange(end_, std::nullopt) == offset) return {};
     tail_.assign(offset % kBlockBytes, '\0');
-    LVT_TRY(read(offset - tail_.size(), tail_.data(), tail_.size()));
+    LVT_TRY(read_past_damage(*this, offset - tail_.size(), tail_));
     return {};
 }
 

@@ -7,6 +7,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 namespace lvt::storage {
 namespace {
 
@@ -68,6 +70,12 @@ Result<void> EndMark::check(Lsn last) {
     LVT_TRY(file_->sync_data());
     LVT_TRY(fs_.remove(permission));
     return fs_.sync_directory(permission.parent_path());
+}
+
+Result<void> EndMark::require(Lsn lsn) {
+    value_ = std::max(load(), lsn);
+    LVT_TRY(write());
+    return file_->sync_data();
 }
 
 void EndMark::advance(Lsn durable) {

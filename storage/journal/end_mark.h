@@ -26,6 +26,8 @@ public:
     /// Returns `corrupt` if a commit after `last` has been durable, unless the operator has created
     /// a file journal/without-A-B that covers the loss. Otherwise it records `last`.
     [[nodiscard]] Result<void> check(Lsn last);
+    /// Makes this and every later start expect the commit. It must precede check().
+    [[nodiscard]] Result<void> require(Lsn lsn);
     /// Records that `durable` is durable. A failure only leaves the mark behind the journal.
     void advance(Lsn durable);
     Lsn value() const { return value_; }

@@ -1,6 +1,7 @@
 #include "storage/journal/segment.h"
 
 #include "protocol/base/byte_reader.h"
+#include "storage/bad_blocks.h"
 #include "storage/crc32c.h"
 
 #include <algorithm>
@@ -91,7 +92,7 @@ Result<ByteView> RecordScanner::window(std::uint64_t offset, std::uint64_t bytes
             boost::container::default_init);
         buffer_offset_ = offset;
         const Result<std::size_t> got =
-            file_.read(offset + kept, buffer_.data() + kept, buffer_.size() - kept);
+            read_past_damage(file_, offset + kept, {buffer_.data() + kept, buffer_.size() - kept});
         buffer_.resize(kept + (got.has_value() ? *got : 0));
         if (got.has_error()) return got.error();
     }
@@ -132,6 +133,20 @@ Result<std::optional<RecordScanner::Record>> RecordScanner::next() {
     if (record.has_value() && record->has_value())
         offset_ += record_room((*record)->payload.size());
     return record;
+}
+
+bool RecordScanner::is_at_bad_block() {
+    const auto has_bad_block = [this](Bytes& to) {
+        const Result<std::size_t> got = file_.read(offset_, to.data(), to.size());
+        return got.has_error() && got.error().kind == ErrorKind::corrupt;
+    };
+    Bytes record(kRecordHeaderBytes, '\0');
+    if (has_bad_block(record)) return true;
+    const std::uint64_t room = record_room(load_big_endian<std::uint32_t>(record.data() + 4));
+    if (load_big_endian<std::uint32_t>(record.data() + 8) != generation_ || offset_ + room > size_)
+        return false;
+    record.resize(room);
+    return has_bad_block(record);
 }
 
 Result<std::optional<RecordScanner::Record>> RecordScanner::find(const Wanted& wanted) {

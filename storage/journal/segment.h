@@ -74,6 +74,8 @@ public:
     /// The record at offset(), or nothing where there is no intact one of the generation.
     Result<std::optional<Record>> next();
     std::uint64_t offset() const { return offset_; }
+    /// Returns true if the disk cannot read the record at offset(), or tell whether there is one.
+    bool is_at_bad_block();
 
     /// What find() looks for.
     struct Wanted {

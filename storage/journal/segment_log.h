@@ -45,6 +45,9 @@ public:
     /// Finds the segments and visits every commit after `applied` in order. Answers the last one (`applied` where there is
     /// none); all of them are durable then. `corrupt`, with file, offset and a way out, where a commit cannot be read that was durable.
     Result<Lsn> open(Lsn applied, const Visit& visit);
+    /// Returns true if a bad block follows the last commit that open() has found. Unlike wrong
+    /// bytes, it is no sign of a torn write, so it may have held confirmed commits.
+    bool ended_at_bad_block() const { return ended_at_bad_block_; }
 
     // The writer's thread.
 
@@ -207,6 +210,7 @@ private:
     std::size_t stage_lent_bytes_ = 0;
     std::uint64_t stage_offset_ = 0;
     Lsn last_written_;
+    bool ended_at_bad_block_ = false;
     CacheChoice cache_;
 
     mutable std::mutex mutex_;

@@ -4,6 +4,7 @@
 // journal, unless something tells that the missing commit was durable: a later segment (the one before it is synced first), or an intact
 // record behind it. Then they are damage, which segment_log_repair.cc looks at.
 
+#include "storage/bad_blocks.h"
 #include "storage/journal/block_file.h"
 #include "storage/journal/segment_log.h"
 
@@ -81,7 +82,7 @@ Result<SegmentLog::SegmentPtr> SegmentLog::open_segment(const Path& path) {
     LVT_TRY_ASSIGN(segment->size, segment->file->size());
     segment->sealed = true;
     char octets[kSegmentHeaderBytes];
-    LVT_TRY_ASSIGN(const std::size_t got, segment->file->read(0, octets, sizeof octets));
+    LVT_TRY_ASSIGN(const std::size_t got, read_past_damage(*segment->file, 0, octets));
     const Result<SegmentHeader> header = decode_segment_header({octets, got});
     if (header.has_value()) {
         segment->header = *header;
@@ -196,6 +197,9 @@ Result<void> SegmentLog::go_on(const Found& found, Lsn expected) {
         LVT_TRY_ASSIGN(const auto& stale, behind.find({}));
         if (stale.has_value()) LVT_TRY(clear(*newest, end.offset));
     } else {
+        ended_at_bad_block_ =
+            RecordScanner(file, newest->size, newest->header.generation, end.offset)
+                .is_at_bad_block();
         LVT_TRY_ASSIGN(auto&& doubtful, read_doubtful(*newest, end));
         // Records that were never synced may be behind, and would count behind new ones.
         LVT_TRY(file.truncate(end.offset));

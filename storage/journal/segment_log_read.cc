@@ -1,5 +1,6 @@
 // SegmentLog's reads of durable commits, whole or in slices.
 
+#include "storage/bad_blocks.h"
 #include "storage/crc32c.h"
 #include "storage/journal/segment_log.h"
 
@@ -104,7 +105,8 @@ Result<void> SegmentLog::read(std::span<const JournalSlice> slices, const SliceV
         const std::uint64_t begin = joined.front().offset;
         const auto [buffer, data] =
             SharedBytes::allocate(joined.back().offset + joined.back().bytes - begin);
-        LVT_TRY_ASSIGN(const std::size_t got, segment->file->read(begin, data, buffer.size()));
+        LVT_TRY_ASSIGN(
+            const std::size_t got, read_past_damage(*segment->file, begin, {data, buffer.size()}));
         cache_.count_read(got);
         for (const JournalSlice& slice : joined) {
             const ByteView entries(data + (slice.offset - begin), slice.bytes);

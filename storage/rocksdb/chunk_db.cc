@@ -2,6 +2,7 @@
 
 #include "storage/named_thread.h"
 #include "storage/rocksdb/compression_choice.h"
+#include "storage/rocksdb/disk_files.h"
 #include "storage/rocksdb/lane_spans.h"
 #include "storage/rocksdb/live_filter.h"
 #include "storage/rocksdb/patient_files.h"
@@ -202,8 +203,9 @@ public:
         if (!db_) return answer(status);
         remove_repair_copies(options_.dir);
         memtables_ = db_->GetDBOptions().write_buffer_manager;
-        sweepers_.emplace_back(*db_, family(Space::messages), *message_filter_);
-        sweepers_.emplace_back(*db_, family(Space::bodies), *body_filter_);
+        const auto& free = options_.free_bytes;
+        sweepers_.emplace_back(*db_, family(Space::messages), *message_filter_, free);
+        sweepers_.emplace_back(*db_, family(Space::bodies), *body_filter_, free);
         return answer(status);
     }
 
@@ -352,8 +354,9 @@ rocksdb::DBOptions ChunkDbOfRocks::database_options() {
     // Each shard of the cache would round its part of that limit up.
     if (options_.open_tables_max > 0) options.table_cache_numshardbits = 0;
     options.bytes_per_sync = 1 << 20;
-    // The default of 4 MB would take the space that a start on full btrfs needs for its writes.
-    options.manifest_preallocation_size = 64 << 10;
+    // btrfs never frees the unused part of a preallocated table or manifest.
+    options.allow_fallocate = false;
+    options.max_manifest_file_size = options_.manifest_bytes_max;
     options.db_write_buffer_size = options_.memtable_bytes;
     options.allow_concurrent_memtable_write = false;
     options.avoid_flush_during_recovery = true;
@@ -368,8 +371,11 @@ rocksdb::DBOptions ChunkDbOfRocks::database_options() {
     options.stats_dump_period_sec = 0;
     options.stats_persist_period_sec = 0;
     options.info_log = std::make_shared<SinkLogger>(options_.log);
+    const auto log_damage = [log = options_.log](const Error& error) {
+        if (log != nullptr) log->log(LogLevel::error, "{}", error.message);
+    };
     files_ = std::make_shared<PatientFiles>(
-        options_.file_system ? options_.file_system : rocksdb::FileSystem::Default(),
+        options_.file_system ? options_.file_system : disk_files({log_damage}),
         options_.dir,
         options_.wait_for_room);
     if (options_.keeps_files) files_->keep_files();

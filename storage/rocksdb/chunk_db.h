@@ -27,6 +27,9 @@ public:
         Path dir;
         std::uint64_t memtable_bytes = 64ull << 20;
         std::uint64_t cache_bytes = 32ull << 20;
+        /// A larger manifest is replaced by one that lists only the current tables. Those of about
+        /// a terabyte fit into this size.
+        std::uint64_t manifest_bytes_max = std::uint64_t{4} << 20;
         /// 0 = all.
         int open_tables_max = 0;
         /// Whether it may compact when it sees fit, and not only by compact().
@@ -38,6 +41,8 @@ public:
         bool keeps_files = false;
         /// Where it works on another file system than the machine's: a test's.
         std::shared_ptr<rocksdb::FileSystem> file_system;
+        /// Returns the space that is left for the tables that a sweep() of this kind writes.
+        std::function<std::uint64_t(bool is_thorough)> free_bytes = [](bool) { return UINT64_MAX; };
         /// Must outlive it.
         LogSink* log = nullptr;
         /// Reports a background failure, on RocksDB's threads. `no_space` and `corrupt` mean that a

@@ -1,5 +1,6 @@
 #include "storage/rocksdb/table_repair.h"
 
+#include "storage/rocksdb/disk_files.h"
 #include "storage/rocksdb/table_check.h"
 
 #include <boost/multiprecision/cpp_int.hpp>
@@ -101,7 +102,12 @@ using TakeEntry = std::function<rocksdb::Status(const rocksdb::Slice&, const roc
 
 /// Passes the keys and values that can be read, in order.
 Result<void> read_table(const LiveTable& table, const TakeEntry& take) {
-    rocksdb::SstFileReader reader{rocksdb::Options()};
+    // skip_damage() seeks into a damaged block hundreds of times.
+    const std::unique_ptr<rocksdb::Env> env =
+        rocksdb::NewCompositeEnv(disk_files({.on_damage = {}, .remembers_damage = true}));
+    rocksdb::Options options;
+    options.env = env.get();
+    rocksdb::SstFileReader reader(options);
     const rocksdb::Status opened = reader.Open(path_of(table).string());
     if (opened.IsCorruption() || opened.IsPathNotFound()) return {};
     LVT_TRY(repair_result(opened));

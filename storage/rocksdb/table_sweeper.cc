@@ -140,8 +140,7 @@ rocksdb::Status TableSweeper::sweep(bool is_thorough) {
     for (const DueTable& due : find_due_tables(is_thorough)) {
         // A rewrite that lacks space takes it from the store's reserve, so it must free as much.
         const std::uint64_t dead_bytes = due.file.size - due.live_bytes;
-        if (due.live_bytes > dead_bytes &&
-            due.live_bytes - dead_bytes > free_bytes().value_or(UINT64_MAX))
+        if (due.live_bytes > dead_bytes && due.live_bytes - dead_bytes > free_bytes_(is_thorough))
             continue;
         std::set<Bytes> keys;
         for (const Sample& sample : tables_[due.file.file_number].samples) keys.insert(sample.key);
@@ -241,12 +240,6 @@ std::optional<TableSweeper::Table> TableSweeper::load(const rocksdb::LiveFileMet
     table.lacks_samples = table.samples.empty();
     if (table.lacks_samples) table.samples = {{file.smallestkey, {}}, {file.largestkey, {}}};
     return table;
-}
-
-std::optional<std::uint64_t> TableSweeper::free_bytes() const {
-    std::uint64_t bytes = 0;
-    if (!db_.GetEnv()->GetFreeSpace(db_.GetName(), &bytes).ok()) return std::nullopt;
-    return bytes;
 }
 
 void TableSweeper::update(Sample& sample, const LiveIndex& live) {

@@ -11,6 +11,7 @@
 #include <rocksdb/table_properties.h>
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -32,9 +33,11 @@ public:
         bool is_dead = false;
     };
 
-    /// The arguments must outlive the sweeper.
-    TableSweeper(rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family, LiveFilterFactory& filter)
-        : db_(db), family_(family), filter_(filter) {}
+    /// The references must outlive the sweeper. `free_bytes` returns the space left for rewrites.
+    TableSweeper(
+        rocksdb::DB& db, rocksdb::ColumnFamilyHandle* family, LiveFilterFactory& filter,
+        std::function<std::uint64_t(bool is_thorough)> free_bytes)
+        : db_(db), family_(family), filter_(filter), free_bytes_(std::move(free_bytes)) {}
 
     /// Rewrites the tables that are due, starting with those that need the least free space. It
     /// returns `Aborted` if a compaction has taken one of them, so that the caller must try again.
@@ -65,16 +68,14 @@ private:
     std::optional<Table> load(const rocksdb::LiveFileMetaData& file) const;
     /// Returns the neighbours in level 0 that are the cheapest to merge, or none if that is not due.
     std::vector<rocksdb::SstFileMetaData> find_small_tables(std::size_t tables_max);
-    std::optional<std::uint64_t> free_bytes() const;
-    bool has_ample_room_for(std::uint64_t bytes) const {
-        return free_bytes().value_or(0) >= 2 * bytes;
-    }
+    bool has_ample_room_for(std::uint64_t bytes) const { return free_bytes_(false) >= 2 * bytes; }
     void update(Sample& sample, const LiveIndex& live);
     rocksdb::Status rewrite(const std::vector<std::string>& names, int level);
 
     rocksdb::DB& db_;
     rocksdb::ColumnFamilyHandle* family_;
     LiveFilterFactory& filter_;
+    std::function<std::uint64_t(bool is_thorough)> free_bytes_;
     /// The key is the table's file number.
     std::map<std::uint64_t, Table> tables_;
 };

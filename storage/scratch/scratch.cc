@@ -14,8 +14,7 @@ constexpr std::chrono::milliseconds kScratchFullDiskInterval{1000};
 
 /// Pages begin at blocks, because a hole frees only whole ones.
 std::uint64_t in_whole_blocks(std::uint64_t bytes) {
-    constexpr std::uint64_t kScratchBlockBytes = 4096;
-    return (bytes + kScratchBlockBytes - 1) / kScratchBlockBytes * kScratchBlockBytes;
+    return (bytes + kBlockBytes - 1) / kBlockBytes * kBlockBytes;
 }
 
 }  // namespace
@@ -35,6 +34,7 @@ void Scratch::stop() {
     // With much in it the removal takes seconds: the next start's.
     if (std::exchange(file_, nullptr) && places_.empty()) (void)fs_.remove(path_);
     places_.clear();
+    space_ = {};
     writes_.clear();
     takes_.clear();
 }
@@ -127,10 +127,9 @@ void Scratch::serve_write(std::unique_lock<std::mutex>& lock) {
     writes_.pop_front();
     lock.unlock();
     Bytes bytes = std::move(page).take().join();
-    const Result<void> written = write_at_end(bytes);
+    const Result<Place> written = write_page(bytes);
     if (written.has_value()) {
-        places_[id] = {end_, bytes.size(), crc32c(0, bytes)};
-        end_ += in_whole_blocks(bytes.size());
+        places_[id] = *written;
         events_.on_pages_settled(bytes.size());
     } else if (written.error().kind != ErrorKind::no_space) {
         fail(written.error());
@@ -156,21 +155,25 @@ Result<SharedBytes> Scratch::read_page(const Place& place) {
             got < place.size ? "is truncated" : "has a wrong checksum")};
 }
 
-Result<void> Scratch::write_at_end(ByteView bytes) {
+Result<Scratch::Place> Scratch::write_page(ByteView bytes) {
     if (!file_) {
         LVT_TRY_ASSIGN(file_, fs_.open(path_, OpenMode::create));
     }
-    return file_->write(end_, bytes);
+    const Place place{space_.take(in_whole_blocks(bytes.size())), bytes.size(), crc32c(0, bytes)};
+    const Result<void> written = file_->write(place.offset, bytes);
+    if (written.has_value()) return place;
+    give_space_back(place);
+    return written.error();
 }
 
-/// An empty file begins anew, which gives space back also where a file system knows no holes.
+/// If the file system refuses, the blocks only stay in use until another page takes their place.
 void Scratch::give_space_back(const Place& place) {
-    if (!places_.empty()) {
-        (void)file_->release(place.offset, in_whole_blocks(place.size));
-        return;
-    }
-    end_ = 0;
-    if (const Result<void> cut = file_->truncate(0); cut.has_error()) fail(cut.error());
+    const std::uint64_t bytes = in_whole_blocks(place.size);
+    space_.release(place.offset, bytes);
+    if (place.offset < space_.end())
+        (void)file_->release(place.offset, bytes);
+    else
+        (void)file_->truncate(space_.end());
 }
 
 void Scratch::fail(Error error) {

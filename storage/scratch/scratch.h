@@ -1,5 +1,5 @@
-// Scratch: pages of messages that the core has put out of memory. They end with the process: one file, written from its end on; what is
-// dropped is a hole in it. No page is ever synced. What a process leaves of the file the next one removes, in the background.
+// Scratch: pages of messages that the core has put out of memory. They end with the process: one file, in which a dropped page leaves
+// a hole for later pages. No page is ever synced. What a process leaves of the file the next one removes, in the background.
 //
 // A page stays in memory until it is written; on a full disk it stays there and is tried again.
 // Its checksum stays in memory. A page that cannot be read back unchanged is logged, and comes back
@@ -9,6 +9,7 @@
 #include "protocol/base/log_sink.h"
 #include "storage/draft.h"
 #include "storage/fs.h"
+#include "storage/scratch/free_space.h"
 #include "storage/types.h"
 
 #include <condition_variable>
@@ -64,7 +65,7 @@ private:
     /// Nothing where it is not among the pages that wait to be written.
     std::optional<Draft> take_unwritten(PageId id);
     Result<SharedBytes> read_page(const Place& place);
-    Result<void> write_at_end(ByteView bytes);
+    Result<Place> write_page(ByteView bytes);
     void give_space_back(const Place& place);
     void fail(Error error);
 
@@ -76,7 +77,7 @@ private:
     // Its thread's.
     std::unique_ptr<File> file_;
     std::unordered_map<PageId, Place> places_;
-    std::uint64_t end_ = 0;
+    FreeSpace space_;
     bool full_ = false;
     bool failed_ = false;
 

@@ -1,6 +1,7 @@
 #include "storage/store/cold_store.h"
 
 #include "protocol/base/byte_reader.h"
+#include "storage/bad_blocks.h"
 #include "storage/descriptors.h"
 #include "storage/durable_file.h"
 
@@ -31,6 +32,7 @@ Result<void> ColdStore::open(bool tolerates_damage) {
     options.open_tables_max = store_.options.open_tables_max;
     options.compacts_itself = false;
     options.file_system = rocks_files_;
+    options.free_bytes = [this](bool is_thorough) { return free_bytes(is_thorough); };
     options.log = &store_.log;
     options.on_error = [this](Error error) {
         if (error.kind == ErrorKind::corrupt) {
@@ -64,7 +66,7 @@ Result<void> ColdStore::repair_current() {
     if (std::ranges::find(*names, "CURRENT") != names->end()) {
         LVT_TRY_ASSIGN(const std::unique_ptr<File> file, store_.fs.open(path, OpenMode::read));
         std::string found(expected.size() + 1, '\0');
-        LVT_TRY_ASSIGN(const std::size_t size, file->read(0, found.data(), found.size()));
+        LVT_TRY_ASSIGN(const std::size_t size, read_past_damage(*file, 0, found));
         if (found.substr(0, size) == expected) return {};
     }
     store_.log.log(LogLevel::warning, "{} was damaged and is written again", path.string());
@@ -214,18 +216,26 @@ Result<void> ColdStore::forget_gone() {
     return db_->write(batch);
 }
 
+std::uint64_t ColdStore::free_bytes(bool is_thorough) const {
+    const StoreOptions& options = store_.options;
+    // Writers wait for a thorough sweep, so the ballast's share of a stated size is open to it.
+    const std::uint64_t reserve =
+        is_thorough && options.volume_bytes > 0 ? options.ballast_bytes : 0;
+    const Result<std::uint64_t> free =
+        store_.fs.free_bytes_within(options.dir, options.volume_bytes + reserve);
+    return free.has_value() ? *free : UINT64_MAX;
+}
+
 bool ColdStore::compaction_fits(std::uint64_t cold_bytes) const {
     // A compaction writes live messages again, which pays only if reads would open too many tables.
     const std::uint64_t uncompacted_max =
         level0_tables_max(store_.options.open_tables_max) * kFlushedTableBytes;
     if (store_.is_damaged() || cold_bytes <= uncompacted_max) return false;
-    const Result<std::uint64_t> free = store_.free_bytes();
-    if (free.has_error()) return true;
     const std::uint64_t journal = journal_.log().bytes();
     const std::uint64_t others = store_.options.journal_bytes_max -
                                  std::min(store_.options.journal_bytes_max, journal) +
                                  2 * store_.options.memtable_bytes;
-    return *free >= std::min(cold_bytes, kCompactionBytesMax) + others;
+    return free_bytes(false) >= std::min(cold_bytes, kCompactionBytesMax) + others;
 }
 
 void ColdStore::publish_floors(const std::map<QueueUid, Seq>& floors) {

@@ -59,6 +59,8 @@ public:
     }
 
 private:
+    /// Returns the largest number if the volume has no size.
+    std::uint64_t free_bytes(bool is_thorough) const;
     Result<void> open(bool tolerates_damage = false);
     Result<void> load_queues(StateSnapshot& snapshot);
     Result<void> write_chunks(Lsn applied, Lsn target, const StateSnapshot& snapshot);

@@ -24,6 +24,13 @@ bool names_a_format(std::string_view text) {
     return digits != 0 && digits < text.size() && text[digits] == '\n' && text[0] != '0';
 }
 
+Error damaged_format(const Path& path) {
+    return Error{
+        ErrorKind::corrupt,
+        path.string() +
+            " is damaged; delete it if this version or an earlier one wrote the data directory"};
+}
+
 }  // namespace
 
 RocksStore::RocksStore(
@@ -57,20 +64,17 @@ Result<void> RocksStore::open_directory() {
     (void)store_.fs.sync_directory(store_.options.dir.parent_path());
     LVT_TRY_ASSIGN(directory_lock_, store_.fs.lock(store_.options.dir / "lock"));
     const Path path = store_.options.dir / "FORMAT";
-    LVT_TRY_ASSIGN(const std::optional<Bytes> format, load_file(store_.fs, path, 256));
+    Result<std::optional<Bytes>> loaded = load_file(store_.fs, path, 256);
+    if (loaded.has_error() && loaded.error().kind == ErrorKind::corrupt)
+        return damaged_format(path);
+    LVT_TRY_ASSIGN(const std::optional<Bytes> format, std::move(loaded));
     if (!format || *format == kFormat) ballast_.balance_inodes();
     if (!format) return store_file(store_.fs, path, kFormat);
     if (*format == kFormat) {
         StoreCopy::clean(store_.options.dir);
         return ballast_.adopt();
     }
-    if (!names_a_format(*format)) {
-        return Error{
-            ErrorKind::corrupt,
-            path.string() +
-                " is damaged; delete it if this version or an earlier one wrote the "
-                "data directory"};
-    }
+    if (!names_a_format(*format)) return damaged_format(path);
     return Error{
         ErrorKind::unsupported,
         "the data directory " + store_.options.dir.string() +
@@ -109,7 +113,10 @@ Result<Lsn> RocksStore::replay(RecoveryVisitor& visitor) {
         return visitor.on_commit(lsn, record);
     });
     if (last.has_error()) return last;
-    if (store_.options.marks_end) LVT_TRY(end_mark_.check(*last));
+    if (store_.options.marks_end) {
+        if (journal_.log().ended_at_bad_block()) LVT_TRY(end_mark_.require(Lsn{last->value() + 1}));
+        LVT_TRY(end_mark_.check(*last));
+    }
     appended_ = last->value();
     LVT_TRY(reader_.recover(cold_.applied_at_start(), *last, visitor));
     return last;

@@ -1,6 +1,7 @@
 #include "storage/store/store_copy.h"
 
 #include "storage/durable_file.h"
+#include "storage/file_copy.h"
 #include "storage/owned_entries.h"
 #include "storage/rocksdb/table_check.h"
 
@@ -18,7 +19,6 @@ constexpr std::string_view kSalvagedLine = "salvaged\n";
 /// The file has this text until the copy is complete.
 constexpr std::string_view kUnfinishedLine = "unfinished\n";
 constexpr std::uint64_t kMarkBytesMax = 64;
-constexpr std::size_t kCopyStepBytes = 1024 * 1024;
 constexpr std::uint64_t kSegmentBytes = 64ull << 20;
 
 }  // namespace
@@ -68,17 +68,9 @@ Result<void> StoreCopy::add_chunks(ChunkDb& db) {
 }
 
 Result<void> StoreCopy::copy_file(const Path& from, const Path& to, std::uint64_t bytes_max) {
-    LVT_TRY_ASSIGN(std::unique_ptr<File> source, fs_.open(from, OpenMode::read));
-    LVT_TRY_ASSIGN(std::unique_ptr<File> copy, fs_.open(to, OpenMode::create));
-    Bytes step(kCopyStepBytes, '\0');
-    for (std::uint64_t at = 0;;) {
-        LVT_TRY(check_cancelled());
-        const std::size_t wanted = std::min<std::uint64_t>(step.size(), bytes_max - at);
-        LVT_TRY_ASSIGN(const std::size_t got, source->read(at, step.data(), wanted));
-        if (got == 0) return copy->sync();
-        LVT_TRY(copy->write(at, ByteView(step).substr(0, got)));
-        at += got;
-    }
+    const auto check = [this] { return check_cancelled(); };
+    return storage::copy_file(
+        fs_, {.from = from, .to = to, .check_cancelled = check, .bytes_max = bytes_max});
 }
 
 Result<void> StoreCopy::add_commits(SegmentLog& log, Commits commits) {

@@ -31,14 +31,19 @@ leveret_library(leveret_rocks_testing
 target_include_directories(leveret_rocks_testing SYSTEM PRIVATE ${ROCKSDB_INCLUDE_DIR})
 target_link_libraries(leveret_rocks_testing PRIVATE ${ROCKSDB_LIBRARY})
 
+# This replaces calls of libc, so it must be linked whole.
+add_library(leveret_bad_blocks OBJECT bad_blocks.c)
+target_compile_features(leveret_bad_blocks PRIVATE c_std_23)
+
 leveret_test(rocks_store_test
     SOURCES
+        bad_blocks_test.cc
         chunk_db_test.cc
         rocks_crash_test.cc
         rocks_store_test.cc
         store_damage_test.cc
         table_sweeper_test.cc
-    LIBRARIES leveret_rocks_testing
+    LIBRARIES leveret_rocks_testing leveret_bad_blocks
     LABELS rocksdb
     SEEDED
         RocksCrash.NothingDurableIsLostHoweverALifeEnds

@@ -297,23 +297,29 @@ TEST_F(ChunkDbTest, AFlushThatFailsForLackOfSpaceIsFinal) {
     EXPECT_GT(final_errors, 0);
 }
 
-TEST_F(ChunkDbTest, WritesGoOnAfterACompactionMeetsADamagedTable) {
-    options.on_error = [](const Error& error) { EXPECT_EQ(error.kind, ErrorKind::corrupt); };
+TEST_F(ChunkDbTest, TheManifestStaysSmallEvenOnAFullDisk) {
+    options.manifest_bytes_max = 2000;
+    on_create = [this](const Path& path) {
+        if (waits == 0 && db && path.filename().string().starts_with("MANIFEST-"))
+            fs.set_capacity(fs.used_bytes());
+    };
     open();
-    write(1, 100'000);
-    write(9, 100'000);
-    flush();
-    const std::vector<std::string> names = fs.list("/store").value();
-    for (const std::string& name : names)
-        if (name.ends_with(".sst")) fs.flip(Path("/store") / name, 50'000);
-    write(5, 100'000);
-    flush();
-    const Result<void> compacted = db->compact(kSpace, {}, {});
-    ASSERT_TRUE(compacted.has_error());
-    EXPECT_EQ(compacted.error().kind, ErrorKind::corrupt);
-    write(6, 1000);
-    flush();
-    for (const std::uint64_t number : {5u, 6u, 9u}) EXPECT_TRUE(has(number)) << number;
+    for (std::uint64_t number = 0; number < 50; ++number) {
+        write(number, 10);
+        write(0, 10);
+        flush();
+        ASSERT_TRUE(db->compact(kSpace, {}, {}).has_value());
+    }
+    EXPECT_GT(waits, 0);
+    std::uint64_t bytes = 0;
+    const auto measure = [&bytes](const ChunkDb::Files& files) -> Result<void> {
+        bytes = files.manifest_bytes;
+        return {};
+    };
+    ASSERT_TRUE(db->with_files(measure).has_value());
+    EXPECT_LT(bytes, 2 * options.manifest_bytes_max);
+    lose_power();
+    for (std::uint64_t number = 0; number < 50; ++number) EXPECT_TRUE(has(number)) << number;
 }
 
 TEST_F(ChunkDbTest, ACompactionWithoutRoomGivesBackWhatItHasTakenAndIsTriedAgain) {

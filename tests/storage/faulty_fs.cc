@@ -1,5 +1,7 @@
 #include "tests/storage/faulty_fs.h"
 
+#include "storage/bad_blocks.h"
+
 #include <algorithm>
 #include <cstring>
 
@@ -60,6 +62,10 @@ public:
         if (offset >= node_->cached.size()) return std::size_t{0};
         size = std::min<std::size_t>(size, node_->cached.size() - offset);
         std::memcpy(to, node_->cached.data() + offset, size);
+        const auto bad = node_->bad_pages.lower_bound(offset / FaultyFs::kPageBytes);
+        if (size > 0 && bad != node_->bad_pages.end() &&
+            *bad * FaultyFs::kPageBytes < offset + size)
+            return failed(ErrorKind::corrupt, "read", path_, "Input/output error");
         return size;
     }
 
@@ -265,11 +271,18 @@ void FaultyFs::drop_clean_pages(std::uint64_t seed) {
     }
 }
 
-void FaultyFs::flip(const Path& path, std::uint64_t offset, char mask) {
+void FaultyFs::damage(Damage kind, const Path& path, std::uint64_t offset) {
     const std::lock_guard lock(mutex_);
     Node& node = *names_.at(path);
-    node.cached.at(offset) = static_cast<char>(node.cached.at(offset) ^ mask);
-    if (offset < node.synced.size()) node.synced[offset] = node.cached[offset];
+    const char flipped = static_cast<char>(node.cached.at(offset) ^ 1);
+    const bool is_block = kind == Damage::bad_block;
+    if (is_block) node.bad_pages.insert(offset / kPageBytes);
+    const std::uint64_t first = is_block ? offset - offset % kPageBytes : offset;
+    const std::uint64_t end = first + (is_block ? kPageBytes : 1);
+    for (Bytes* const bytes : {&node.cached, &node.synced}) {
+        for (std::uint64_t at = first; at < std::min(end, bytes->size()); ++at)
+            (*bytes)[at] = is_block ? kBadBlockFiller : flipped;
+    }
 }
 
 Bytes FaultyFs::content(const Path& path) const {
@@ -303,6 +316,7 @@ Result<void> FaultyFs::sync_node(Node& node, const Path& path) {
 
 void FaultyFs::shrink(Node& node, std::uint64_t size) {
     node.cached.resize(size);
+    node.bad_pages.erase(node.bad_pages.lower_bound(size / kPageBytes), node.bad_pages.end());
     node.size_dirty = true;
     node.cut = std::min(node.cut, size);
 }
@@ -317,8 +331,11 @@ Result<void> FaultyFs::grow(Node& node, std::uint64_t size, const Path& path) {
 
 void FaultyFs::mark(Node& node, std::uint64_t offset, std::uint64_t size) {
     if (size == 0) return;
-    for (std::uint64_t page = offset / kPageBytes; page <= (offset + size - 1) / kPageBytes; ++page)
+    for (std::uint64_t page = offset / kPageBytes; page <= (offset + size - 1) / kPageBytes;
+         ++page) {
         node.dirty_pages.insert(page);
+        node.bad_pages.erase(page);
+    }
 }
 
 std::uint64_t FaultyFs::used_bytes() const {

@@ -5,6 +5,7 @@
 #pragma once
 
 #include "storage/fs.h"
+#include "tests/storage/damage.h"
 
 #include <atomic>
 #include <map>
@@ -50,7 +51,8 @@ public:
 
     // Damage, behind the broker's back.
 
-    void flip(const Path& path, std::uint64_t offset, char mask = 1);
+    /// A bad block reads as in storage/bad_blocks.h, until something is written to it.
+    void damage(Damage kind, const Path& path, std::uint64_t offset);
     Bytes content(const Path& path) const;
 
     Result<std::unique_ptr<File>> open(const Path& path, OpenMode mode) override;
@@ -72,6 +74,7 @@ private:
         Bytes cached;
         Bytes synced;
         std::set<std::uint64_t> dirty_pages;
+        std::set<std::uint64_t> bad_pages;
         bool size_dirty = false;
         /// Since the last sync it has been as short as this: what was behind is gone.
         std::uint64_t cut = ~std::uint64_t{0};

@@ -142,16 +142,19 @@ TEST(JournalReader, AWideFanOutHasFewRuns) {
 }
 
 TEST(JournalReader, ReportsDamageInASlice) {
-    IndexedJournal journal;
-    journal.add({1}, 1000);
-    journal.add({2}, 1000);
-    journal.commit();
-    journal.fs.flip("/journal/segment-1", 500);
-    EXPECT_EQ(journal.read(1, 1, 1).error().kind, ErrorKind::corrupt);
-    EXPECT_TRUE(journal.read(2, 1, 1).has_value());
-    const auto file = journal.fs.open("/journal/segment-1", OpenMode::existing);
-    ASSERT_TRUE((*file)->truncate(1500).has_value());
-    EXPECT_EQ(journal.read(2, 1, 1).error().kind, ErrorKind::corrupt);
+    for (const Damage damage : kDamages) {
+        SCOPED_TRACE(damage);
+        IndexedJournal journal;
+        journal.add({1}, 5000);
+        journal.add({2}, 1000);
+        journal.commit();
+        journal.fs.damage(damage, "/journal/segment-1", 500);
+        EXPECT_EQ(journal.read(1, 1, 1).error().kind, ErrorKind::corrupt);
+        EXPECT_TRUE(journal.read(2, 1, 1).has_value());
+        const auto file = journal.fs.open("/journal/segment-1", OpenMode::existing);
+        ASSERT_TRUE((*file)->truncate(5500).has_value());
+        EXPECT_EQ(journal.read(2, 1, 1).error().kind, ErrorKind::corrupt);
+    }
 }
 
 TEST(JournalReader, ReturnsTheSameWithAnyBudgetAndMixOfEntries) {

@@ -1,5 +1,6 @@
 #include "storage/scratch/scratch.h"
 
+#include "protocol/base/random.h"
 #include "tests/storage/faulty_fs.h"
 
 #include <gtest/gtest.h>
@@ -67,13 +68,43 @@ TEST_F(ScratchTest, GivesBackWhatWasWrittenInAnyOrder) {
     EXPECT_EQ(take(51), "anew");
 }
 
-TEST_F(ScratchTest, APageWithAFlippedBitIsNotReturned) {
-    for (std::uint64_t id = 1; id <= 3; ++id) scratch.write(PageId(id), Bytes(1000, 'a'));
-    wait_until_settled(3000);
-    fs.flip("/d/scratch", 4096 + 999);
+TEST_F(ScratchTest, ADamagedPageIsNotReturned) {
+    for (std::uint64_t id = 1; id <= 4; ++id) scratch.write(PageId(id), Bytes(1000, 'a'));
+    wait_until_settled(4000);
+    fs.damage(Damage::wrong_bytes, "/d/scratch", kBlockBytes + 999);
+    fs.damage(Damage::bad_block, "/d/scratch", 2 * kBlockBytes);
     EXPECT_EQ(take(1), Bytes(1000, 'a'));
-    EXPECT_EQ(take(3), Bytes(1000, 'a'));
+    EXPECT_EQ(take(4), Bytes(1000, 'a'));
     EXPECT_EQ(take(2), "");
+    EXPECT_EQ(take(3), "");
+}
+
+TEST_F(ScratchTest, ABacklogThatNeverEmptiesKeepsTheFileSmall) {
+    constexpr std::uint64_t kBacklog = 20;
+    constexpr std::uint64_t kLargest = 8 * kBlockBytes;
+    SeededRandom random(1);
+    std::map<std::uint64_t, Bytes> backlog;
+    std::uint64_t written = 0;
+    for (std::uint64_t id = 1; id <= 500; ++id) {
+        const Bytes& page = backlog[id] = random.bytes(1 + random.next() % kLargest);
+        scratch.write(PageId(id), Bytes(page));
+        wait_until_settled(written += page.size());
+        ASSERT_LE(*fs.open("/d/scratch", OpenMode::read).value()->size(), kBacklog * kLargest);
+        if (backlog.size() < kBacklog) continue;
+        const auto leaving = backlog.extract(std::next(backlog.begin(), id % 3 == 0 ? 5 : 0));
+        ASSERT_TRUE(take(leaving.key()) == leaving.mapped()) << id;
+    }
+}
+
+TEST(FreeSpace, JoinsGapsAndShrinksWhenItsEndIsReleased) {
+    FreeSpace space;
+    for (std::uint64_t at = 0; at < 50; at += 10) EXPECT_EQ(space.take(10), at);
+    for (const std::uint64_t at : {10u, 30u, 20u}) space.release(at, 10);
+    EXPECT_EQ(space.take(31), 50u);
+    EXPECT_EQ(space.take(25), 10u);
+    space.release(50, 31);
+    space.release(40, 10);
+    EXPECT_EQ(space.end(), 35u);
 }
 
 TEST_F(ScratchTest, ATruncatedPageIsNotReturned) {

@@ -217,7 +217,8 @@ TEST(SegmentLog, ReportsEveryFlippedOctetOfDurableCommits) {
         for (int i = 0; i < 12; ++i) ASSERT_TRUE(writer.step(false).has_value());
         const Path file = kLogDir / "segment-1";
         // Octets of the header that mean nothing, and what fills a record up, may change unnoticed.
-        fs.flip(file, offset);
+        const bool begins_block = offset % kBlockBytes >= 37 && offset % kBlockBytes < 2 * 37;
+        fs.damage(begins_block ? Damage::bad_block : Damage::wrong_bytes, file, offset);
         const Result<Lsn> last = writer.open();
         if (last.has_value()) {
             writer.check(*last);
@@ -240,14 +241,18 @@ TEST(SegmentLog, ReportsASegmentThatIsGone) {
 }
 
 TEST(SegmentLog, AMarkLetsNoDamageOfTheTailPass) {
-    FaultyFs fs;
-    Writer writer(fs, 8);
-    ASSERT_TRUE(writer.open().has_value());
-    ASSERT_TRUE(writer.step(false).has_value());
-    ASSERT_TRUE(writer.log().write_mark(writer.durable()).has_value());
-    EXPECT_EQ(writer.open().value(), writer.durable());
-    fs.flip(kLogDir / "segment-1", kSegmentHeaderBytes + 20);
-    EXPECT_EQ(writer.open().error().kind, ErrorKind::corrupt);
+    for (const Damage damage : kDamages) {
+        SCOPED_TRACE(damage);
+        FaultyFs fs;
+        Writer writer(fs, 8);
+        ASSERT_TRUE(writer.open().has_value());
+        const SegmentLog::Commit commit{Lsn{1}, Bytes(3 * kBlockBytes, 'x')};
+        ASSERT_TRUE(writer.log().write({&commit, 1}, Lsn{0}).has_value());
+        ASSERT_TRUE(writer.log().write_mark(Lsn{1}).has_value());
+        EXPECT_EQ(writer.open().value(), Lsn{1});
+        fs.damage(damage, kLogDir / "segment-1", kBlockBytes);
+        EXPECT_EQ(writer.open().error().kind, ErrorKind::corrupt);
+    }
 }
 
 TEST(SegmentLog, RefusesAVersionThatItDoesNotKnow) {

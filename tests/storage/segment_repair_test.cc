@@ -11,7 +11,8 @@ namespace {
 
 const Path kDamagedDir = "/data/journal";
 constexpr std::uint64_t kCommits = 40;
-constexpr std::size_t kDamagedBytes = 2000;
+/// The block in the middle of a commit has no part of another one.
+constexpr std::size_t kDamagedBytes = 8300;
 
 Bytes record_of(std::uint64_t lsn) {
     RecordWriter out;
@@ -22,7 +23,7 @@ Bytes record_of(std::uint64_t lsn) {
     return out.take();
 }
 
-class Damaged : public testing::Test {
+class Damaged : public testing::TestWithParam<Damage> {
 protected:
     Damaged() {
         SegmentLog log(fs, options());
@@ -34,7 +35,7 @@ protected:
         }
     }
 
-    static SegmentLogOptions options() { return {kDamagedDir, 32 << 10, 1 << 20, {}}; }
+    static SegmentLogOptions options() { return {kDamagedDir, 128 << 10, 1 << 20, {}}; }
 
     /// Those that are there with what was written; the others have to be there and say nothing.
     Result<std::vector<std::uint64_t>> open(std::uint64_t applied = 0) {
@@ -89,75 +90,103 @@ protected:
         return kSegmentHeaderBytes + (lsn - first) * record_room(record_of(lsn).size());
     }
 
+    static std::uint64_t middle_of(std::uint64_t lsn, std::uint64_t first) {
+        return offset_of(lsn, first) + kDamagedBytes / 2;
+    }
+
+    void damage(const char* segment, std::uint64_t offset) {
+        fs.damage(GetParam(), kDamagedDir / segment, offset);
+    }
+    static bool takes_whole_block() { return GetParam() == Damage::bad_block; }
+
     FaultyFs fs;
 };
 
-TEST_F(Damaged, OneCommit) {
-    fs.flip(kDamagedDir / "segment-1", offset_of(5, 1) + 100);
+INSTANTIATE_TEST_SUITE_P(
+    Journal, Damaged, testing::ValuesIn(kDamages), testing::PrintToStringParamName());
+
+TEST_P(Damaged, OneCommit) {
+    damage("segment-1", middle_of(5, 1));
     expect_lost(5, 5);
 }
 
-TEST_F(Damaged, SeveralCommitsInARow) {
-    for (const std::uint64_t lsn : {5, 6, 7})
-        fs.flip(kDamagedDir / "segment-1", offset_of(lsn, 1) + 4);
-    expect_lost(5, 7);
+TEST_P(Damaged, SeveralCommitsInARow) {
+    for (const std::uint64_t lsn : {5, 6, 7}) damage("segment-1", offset_of(lsn, 1) + 4);
+    expect_lost(takes_whole_block() ? 4 : 5, 7);
 }
 
-TEST_F(Damaged, SaysFromWhenTheNextMessageIs) {
-    fs.flip(kDamagedDir / "segment-1", offset_of(5, 1) + 100);
+TEST_P(Damaged, SaysFromWhenTheNextMessageIs) {
+    damage("segment-1", middle_of(5, 1));
     EXPECT_NE(open().error().message.find("before 2023-11-14 22:13:26 UTC"), std::string::npos)
         << open().error().message;
 }
 
-TEST_F(Damaged, TheEndOfASegment) {
-    fs.flip(kDamagedDir / "segment-1", offset_of(15, 1) + 100);
+TEST_P(Damaged, TheEndOfASegment) {
+    damage("segment-1", middle_of(15, 1));
     expect_lost(15, 15);
 }
 
-TEST_F(Damaged, TwoPlacesAreAskedForOneAfterTheOther) {
-    fs.flip(kDamagedDir / "segment-1", offset_of(5, 1) + 100);
-    fs.flip(kDamagedDir / "segment-2", offset_of(20, 16) + 100);
+TEST_P(Damaged, TwoPlacesAreAskedForOneAfterTheOther) {
+    damage("segment-1", middle_of(5, 1));
+    damage("segment-2", middle_of(20, 16));
     ASSERT_TRUE(fs.open(kDamagedDir / "without-5-5", OpenMode::create).has_value());
     EXPECT_NE(open().error().message.find("without-20-20"), std::string::npos);
     ASSERT_TRUE(fs.open(kDamagedDir / "without-20-20", OpenMode::create).has_value());
     EXPECT_EQ(open()->size(), kCommits - 2);
 }
 
-TEST_F(Damaged, AHeaderAloneLosesNothing) {
+TEST_P(Damaged, AHeaderCostsAtMostTheCommitsInItsBlock) {
+    if (takes_whole_block()) {
+        damage("segment-2", 17);
+        return expect_lost(16, 16);
+    }
     for (const char* const name : {"segment-1", "segment-2", "segment-3"}) {
-        fs.flip(kDamagedDir / name, 17);
+        damage(name, 17);
         const auto found = open();
         ASSERT_TRUE(found.has_value()) << name << ": " << found.error().message;
         EXPECT_EQ(found->size(), kCommits) << name;
     }
 }
 
-TEST_F(Damaged, AHeaderWithTheFirstCommits) {
-    fs.flip(kDamagedDir / "segment-2", 17);
-    fs.flip(kDamagedDir / "segment-2", offset_of(16, 16) + 100);
-    fs.flip(kDamagedDir / "segment-2", offset_of(17, 16) + 100);
+TEST_P(Damaged, AHeaderWithTheFirstCommits) {
+    damage("segment-2", 17);
+    damage("segment-2", middle_of(16, 16));
+    damage("segment-2", middle_of(17, 16));
     expect_lost(16, 17);
 }
 
-TEST_F(Damaged, ASegmentThatIsGone) {
+TEST_P(Damaged, ASegmentThatIsGone) {
     ASSERT_TRUE(fs.remove(kDamagedDir / "segment-2").has_value());
     expect_lost(16, 30);
 }
 
-TEST_F(Damaged, TheFirstSegmentIsGone) {
+TEST_P(Damaged, TheFirstSegmentIsGone) {
     ASSERT_TRUE(fs.remove(kDamagedDir / "segment-1").has_value());
     expect_lost(1, 15);
 }
 
-TEST_F(Damaged, WhatHasBeenRetiredIsNoLoss) {
-    fs.flip(kDamagedDir / "segment-1", offset_of(5, 1) + 100);
+TEST_P(Damaged, WhatHasBeenRetiredIsNoLoss) {
+    damage("segment-1", middle_of(5, 1));
     const auto found = open(6);
     ASSERT_TRUE(found.has_value()) << found.error().message;
     EXPECT_EQ(found->size(), kCommits - 6);
 }
 
-TEST_F(Damaged, APermissionForOtherCommitsDoesNotCount) {
-    fs.flip(kDamagedDir / "segment-1", offset_of(5, 1) + 100);
+TEST_P(Damaged, UnusedSpaceIsNoLoss) {
+    damage("segment-3", middle_of(kCommits + 2, 31));
+    EXPECT_EQ(open().value().size(), kCommits);
+}
+
+TEST_P(Damaged, OnlyWrongBytesInTheLastCommitPassForATornWrite) {
+    damage("segment-3", middle_of(kCommits, 31));
+    SegmentLog log(fs, options());
+    const auto ignore = [](Lsn, ByteView) { return Result<void>(); };
+    EXPECT_EQ(log.open(Lsn{0}, ignore).value(), Lsn{kCommits - 1});
+    EXPECT_EQ(log.ended_at_bad_block(), takes_whole_block());
+}
+
+TEST_P(Damaged, APermissionForOtherCommitsDoesNotCount) {
+    damage("segment-1", middle_of(5, 1));
     for (const char* const name :
          {"without-4-4", "without-6-9", "without-5-", "without--", "without-5-5-"})
         ASSERT_TRUE(fs.open(kDamagedDir / name, OpenMode::create).has_value());

@@ -2,6 +2,7 @@
 #include "storage/posix_fs.h"
 #include "storage/rocksdb/chunk.h"
 #include "storage/rocksdb/table_check.h"
+#include "tests/storage/damage.h"
 #include "tests/storage/rocks_life.h"
 #include "tests/storage/seeds.h"
 
@@ -17,6 +18,7 @@
 #include <sstream>
 #include <string>
 #include <thread>
+#include <tuple>
 #include <vector>
 
 namespace lvt::storage {
@@ -102,12 +104,10 @@ private:
     RocksStore store_;
 };
 
-void flip_bit(const Path& path, std::uint64_t offset, unsigned bit = 0) {
-    std::fstream file(path, std::ios::in | std::ios::out | std::ios::binary);
-    file.seekg(static_cast<std::streamoff>(offset));
-    const int byte = file.get();
-    file.seekp(static_cast<std::streamoff>(offset));
-    file.put(static_cast<char>(byte ^ (1 << bit)));
+std::string content_of_file(const Path& path) {
+    std::stringstream content;
+    content << std::ifstream(path, std::ios::binary).rdbuf();
+    return content.str();
 }
 
 std::vector<Path> files_below(const Path& directory) {
@@ -165,13 +165,14 @@ protected:
     }
 
     /// Returns what it has done.
-    std::string damage_a_file(SeededRandom& random) const {
+    std::string damage_a_file(Damage damage, SeededRandom& random) const {
         const std::vector<Path> all = files_below(options_.dir);
         const Path& path = all[random.next() % all.size()];
         const std::uint64_t offset = random.next() % files::file_size(path);
         const Path earlier = root_ / "earlier" / path.lexically_relative(options_.dir);
-        const std::uint64_t fault = random.next() % 4;
-        if (fault == 0) flip_bit(path, offset, static_cast<unsigned>(random.next() % 8));
+        // The other faults have no form with EIO.
+        const std::uint64_t fault = damage == Damage::bad_block ? 0 : random.next() % 4;
+        if (fault == 0) damage_file(damage, path, offset, static_cast<unsigned>(random.next() % 8));
         if (fault == 1) files::resize_file(path, offset);
         if (fault >= 2) files::remove(path);
         if (fault == 3 && files::exists(earlier)) files::copy(earlier, path);
@@ -189,7 +190,8 @@ TEST_F(StoreDamage, NoFaultChangesOrSilentlyLosesAMessage) {
     for (const std::uint64_t seed : seeds(50)) {
         SeededRandom random(seed);
         reset();
-        SCOPED_TRACE(fmt::format("LEVERET_SEED={}: {}", seed, damage_a_file(random)));
+        const Damage damage = seed % 5 == 0 ? Damage::bad_block : Damage::wrong_bytes;
+        SCOPED_TRACE(fmt::format("LEVERET_SEED={}: {}", seed, damage_a_file(damage, random)));
         InspectedStore store(options_);
         const Result<Lsn> last = store.open();
         if (last.has_error()) {
@@ -205,24 +207,78 @@ TEST_F(StoreDamage, NoFaultChangesOrSilentlyLosesAMessage) {
     }
 }
 
-TEST_F(StoreDamage, TheVerifierFindsATableThatNobodyReadsAndARepairClearsThat) {
+class DamagedFile : public StoreDamage, public testing::WithParamInterface<Damage> {
+protected:
+    void expect_everything() const {
+        InspectedStore store(options_);
+        const Result<Lsn> opened = store.open();
+        ASSERT_TRUE(opened.has_value()) << opened.error().message;
+        EXPECT_EQ(store.read_all(expected_).missing, 0u);
+    }
+};
+
+INSTANTIATE_TEST_SUITE_P(
+    Store, DamagedFile, testing::ValuesIn(kDamages), testing::PrintToStringParamName());
+
+TEST_P(DamagedFile, FilesThatHoldNoDataCostNothing) {
+    write(1, 0);
+    for (const char* const name : {"last-commit", "store/CURRENT", "store/IDENTITY"})
+        damage_file(GetParam(), options_.dir / name, 3);
+    expect_everything();
+    EXPECT_EQ(files::file_size(options_.dir / "last-commit"), 13u);
+    damage_file(GetParam(), options_.dir / "FORMAT", 3);
+    EXPECT_TRUE(InspectedStore(options_).open().error().message.contains("delete it"));
+    files::remove(options_.dir / "FORMAT");
+    expect_everything();
+}
+
+TEST_P(DamagedFile, AManifestStopsTheStartAndNoTableIsDeleted) {
     write(1, 0);
     const Path table = largest_table();
-    flip_bit(table, 100);
+    for (const Path& path : files_below(options_.dir / "store"))
+        if (path.filename().string().starts_with("MANIFEST-")) damage_file(GetParam(), path, 20);
+    EXPECT_EQ(InspectedStore(options_).open().error().kind, ErrorKind::corrupt);
+    EXPECT_TRUE(files::exists(table));
+}
+
+TEST_P(DamagedFile, TheVerifierFindsATableThatNobodyReadsAndARepairClearsThat) {
+    write(1, 0);
+    const Path table = largest_table();
+    damage_file(GetParam(), table, 100);
     options_.is_replica = true;
     options_.verify_interval = Milliseconds{3'600'000};
     InspectedStore store(options_);
     ASSERT_TRUE(store.open().has_value());
     while (store.store().health().damage.empty()) std::this_thread::yield();
+    const bool names_the_cause = store.store().health().damage.contains("Input/output error");
+    EXPECT_EQ(names_the_cause, GetParam() == Damage::bad_block);
     const Result<void> repaired = store.repair();
     ASSERT_TRUE(repaired.has_value()) << repaired.error().message;
     EXPECT_TRUE(store.store().health().damage.empty());
     EXPECT_FALSE(store.read_all(expected_).reports_damage);
 }
 
-/// Each value fills one block.
-class TableRepairTest : public StoreDamage, public testing::WithParamInterface<bool> {
+TEST_F(StoreDamage, ABadBlockAtTheEndOfTheJournalNeedsTheOperatorsPermission) {
+    write(0, 0);
+    // After a crash, last-commit may be too old to reveal the loss.
+    files::remove(options_.dir / "last-commit");
+    const Path segment = files_below(options_.dir / "journal").back();
+    const std::size_t end = content_of_file(segment).find_last_not_of('\0');
+    damage_file(Damage::bad_block, segment, end - kRecordHeaderBytes);
+    damage_file(Damage::bad_block, segment, end);
+    for (int start = 0; start < 2; ++start)
+        EXPECT_TRUE(InspectedStore(options_).open().error().message.contains("journal/without-"));
+    std::ofstream(options_.dir / "journal" / "without-1-120").close();
+    for (int start = 0; start < 2; ++start)
+        EXPECT_GT(InspectedStore(options_).open().value(), Lsn{60});
+}
+
+/// Each value fills one block of RocksDB.
+class TableRepairTest : public StoreDamage,
+                        public testing::WithParamInterface<std::tuple<bool, Damage>> {
 protected:
+    static bool is_variant() { return std::get<bool>(GetParam()); }
+
     static constexpr auto kBodies = ChunkDb::Space::bodies;
     static constexpr std::uint64_t kValues = 60;
 
@@ -233,20 +289,38 @@ protected:
         ChunkDb::Options options;
         options.dir = root_;
         options.compacts_itself = false;
+        options.on_error = [](const Error& error) { EXPECT_EQ(error.kind, ErrorKind::corrupt); };
         return ChunkDb::open(std::move(options)).value();
     }
 
     void damage_value(std::uint64_t id) const {
         for (const Path& path : files_below(root_)) {
-            std::stringstream content;
-            content << std::ifstream(path, std::ios::binary).rdbuf();
-            const std::size_t at = content.str().find(fmt::format("<value {}>", id));
-            if (at != std::string::npos) flip_bit(path, at + 100);
+            const std::size_t at = content_of_file(path).find(fmt::format("<value {}>", id));
+            if (at != std::string::npos)
+                damage_file(std::get<Damage>(GetParam()), path, at + 10'000);
         }
     }
 };
 
-INSTANTIATE_TEST_SUITE_P(Compacted, TableRepairTest, testing::Bool());
+INSTANTIATE_TEST_SUITE_P(
+    Compacted, TableRepairTest, testing::Combine(testing::Bool(), testing::ValuesIn(kDamages)));
+
+TEST_P(TableRepairTest, WritesGoOnAfterACompactionMeetsADamagedTable) {
+    const std::unique_ptr<ChunkDb> db = open();
+    const auto store = [&db](std::initializer_list<std::uint64_t> ids) {
+        ChunkDb::Batch batch;
+        for (const std::uint64_t id : ids) batch.put(kBodies, key(id), value(id));
+        ASSERT_TRUE(db->write(batch).has_value());
+        ASSERT_TRUE(db->flush().has_value());
+    };
+    store({1, 9});
+    damage_value(is_variant() ? 1 : 9);
+    store({5});
+    EXPECT_EQ(db->compact(kBodies, {}, {}).error().kind, ErrorKind::corrupt);
+    store({6});
+    for (const std::uint64_t id : {5u, 6u, is_variant() ? 9u : 1u})
+        EXPECT_TRUE(db->get(kBodies, key(id)).value() == value(id)) << id;
+}
 
 TEST_P(TableRepairTest, LosesOnlyTheDamagedBlocks) {
     std::unique_ptr<ChunkDb> db = open();
@@ -257,7 +331,7 @@ TEST_P(TableRepairTest, LosesOnlyTheDamagedBlocks) {
         if (id % 20 == 19) {
             ASSERT_TRUE(db->flush().has_value());
         }
-        if (id == 39 && GetParam()) {
+        if (id == 39 && is_variant()) {
             ASSERT_TRUE(db->compact(kBodies, {}, {}).has_value());
         }
     }
@@ -279,7 +353,7 @@ TEST_P(TableRepairTest, LosesOnlyTheDamagedBlocks) {
 TEST_P(TableRepairTest, KeepsOverlappingTablesAndCopiesNoOthers) {
     std::unique_ptr<ChunkDb> db = open();
     const std::vector<std::vector<std::uint64_t>> tables{
-        {1, 3, 5}, {4, 8}, {GetParam() ? 7u : 9u, 10}, {11, 12}};
+        {1, 3, 5}, {4, 8}, {is_variant() ? 7u : 9u, 10}, {11, 12}};
     for (const std::vector<std::uint64_t>& ids : tables) {
         ChunkDb::Batch batch;
         for (const std::uint64_t id : ids) batch.put(kBodies, key(id), value(id));

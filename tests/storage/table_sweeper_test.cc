@@ -32,6 +32,9 @@ protected:
         options.dir = "/store";
         options.compacts_itself = false;
         options.file_system = rocks_files_on(fs_);
+        options.free_bytes = [this](bool) {
+            return fs_.free_bytes_within("/store", limit_).value();
+        };
         db_ = ChunkDb::open(options).value();
     }
     /// Writes one table, with chunks of two messages whose seqs are `step` apart.
@@ -103,6 +106,8 @@ protected:
     }
 
     FaultyFs fs_;
+    /// This stands for `store.volume_size`.
+    std::uint64_t limit_ = 0;
     SeededRandom random_{1};
     Seq last_seq_ = 0;
     std::unique_ptr<ChunkDb> db_;
@@ -211,6 +216,15 @@ TEST_F(TableSweeperTest, ARewriteThatWouldNeedMoreThanItFreesWaitsForSpace) {
     const QueueState state{.queue = kFirst, .floor = 1 + kCount / 8};
     EXPECT_EQ(sweep({state}, true), 0u);
     fs_.set_capacity(1 << 30);
+    EXPECT_GT(sweep({state}, true), 0u);
+}
+
+TEST_F(TableSweeperTest, ARewriteStaysWithinTheStatedSizeOfALargerVolume) {
+    write_chunks(kFirst, 1);
+    limit_ = kSize;
+    const QueueState state{.queue = kFirst, .floor = 1 + kCount / 8};
+    EXPECT_EQ(sweep({state}, true), 0u);
+    limit_ = 1 << 30;
     EXPECT_GT(sweep({state}, true), 0u);
 }
 

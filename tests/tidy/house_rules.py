@@ -76,8 +76,8 @@ BANNED = [
       "broker/service/", "broker/bench/", "broker/ctl/", "tests/", "bench/",
       "broker/client/worker", "broker/client/network_host", "broker/links/runtime/link_runner", "broker/logins/worker_pool")),
     ("a sleep", re.compile(r"\b(sleep_for|sleep_until|usleep|nanosleep)\b|(?<![\w.>:])sleep\s*\("),
-     # No event says that a descriptor has become free.
-     ("storage/descriptors.cc",)),
+     # No event says that a descriptor has become free, or that a disk can read again.
+     ("storage/descriptors.cc", "storage/bad_blocks.cc")),
     # Adding a member to a JSON object moves the others, after the right side has been looked up.
     # The sanitizers miss it, because the access happens inside Debian's Boost.JSON.
     ("a member of the object that the statement adds to",

@@ -67,12 +67,14 @@ TEST(StateFile, ACrashLeavesTheOldStateOrTheNewOne) {
 }
 
 TEST(StateFile, DamageIsNotTakenForABlankNode) {
-    storage::FaultyFs fs;
-    StateFile file(fs, "/data/cluster");
-    EXPECT_FALSE(file.load().value().has_value());
-    ASSERT_TRUE(file.store(state(1).encode()).has_value());
-    fs.flip("/data/cluster/node", 3);
-    EXPECT_EQ(file.load().error().kind, ErrorKind::corrupt);
+    for (const storage::Damage damage : storage::kDamages) {
+        storage::FaultyFs fs;
+        StateFile file(fs, "/data/cluster");
+        EXPECT_FALSE(file.load().value().has_value());
+        ASSERT_TRUE(file.store(state(1).encode()).has_value());
+        fs.damage(damage, "/data/cluster/node", 3);
+        EXPECT_EQ(file.load().error().kind, ErrorKind::corrupt) << damage;
+    }
 }
 
 }  // namespace
