@@ -50,7 +50,7 @@ readonly java_packages=(default-jdk-headless junit5)
 readonly service_packages=(
     python3-celery python3-oslo.messaging python3-pycurl python3-jwt python3-cryptography
     etcd-server etcd-client dnsmasq-base kubernetes-client slapd
-    btrfs-progs curl nagios-plugins-rabbitmq prometheus valgrind
+    btrfs-progs xfsprogs curl nagios-plugins-rabbitmq prometheus valgrind
     dpkg-dev pkgconf systemd git python3-venv python3-pytest python3-pytest-xdist nodejs zsh
     "${java_packages[@]}" librabbitmq-client-java
 )

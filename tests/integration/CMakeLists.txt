@@ -62,6 +62,15 @@ string(JOIN "|" with_lanes
     "^test_tls[.](Tls|Sni|Reload|Mutual|RevocationOfChains)[.]"
     "test_a_killed_node_costs_no_message_nor_the_queue$")
 
+# These cases flip a bit. They run a second time as `eio.CASE`, where its block cannot be read.
+string(JOIN "|" with_bad_blocks
+    "^test_damaged_files[.].*[.]test_(only_its_queue_stops|a_member_of_three)"
+    "^test_damaged_member[.](DamagedMember|UnreplicatedStream|DamageWhileRunning)Test[.]"
+    "^test_(backup|prometheus_alerts)[.].*[.]test_a_damaged_table"
+    "^test_data_directory[.]ForeignFiles[.]test_a_restore_a_join_and_a_repair"
+    "^test_disk_space[.]Scratch[.]"
+    "^test_verify[.]OneNode[.]test_counts_and_damage")
+
 # Starting an interpreter costs as much as a short case. So `./dev test-rest` runs the cases of these
 # files as `batch.CLASS.N`, several of a class at a time, and omits the single tests, which have the
 # label `batched`. The other files have cases that take long, or that may be skipped.
@@ -121,6 +130,7 @@ endfunction()
 
 integration_cases("" ".")
 integration_cases(lanes. "${with_lanes}" LEVERET_SET=io_threads=3)
+integration_cases(eio. "${with_bad_blocks}" LEVERET_DAMAGE=eio)
 if(unknown)
     message(FATAL_ERROR "the quick set names cases that do not exist: ${unknown}")
 endif()

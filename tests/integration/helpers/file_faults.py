@@ -6,10 +6,13 @@ never deliver a changed message, and must report every loss.
 The mode `repairs` adds one or two more faults at random steps of a repair, in a cluster of three to
 five. The intact nodes must serve clients all the time, and the repair must end.
 
+Every third seed makes a block unreadable. The others flip a bit, or truncate or remove a file.
+
     file_faults.py cluster|single|repairs [--seeds COUNT] [--seed FIRST]
 """
 
 import argparse
+import contextlib
 import faulthandler
 import json
 import random
@@ -23,6 +26,7 @@ from pathlib import Path
 import pika
 
 from cluster_nodes import Cluster
+from disk_damage import bad_blocks, damage, has_bad_blocks
 from leveret_broker import LEVERET, Broker
 from polling import await_true
 
@@ -64,14 +68,6 @@ def take_all(broker, numbers, queue="q"):
     return numbers
 
 
-def flip_bit(path, offset, bit=0):
-    with open(path, "r+b") as file:
-        file.seek(offset)
-        byte = file.read(1)[0]
-        file.seek(offset)
-        file.write(bytes([byte ^ 1 << bit]))
-
-
 def force_repair(data):
     """Makes a stopped member set its intact data aside: it must not start with a permitted hole."""
     (data / "journal" / "without-1-1").touch()
@@ -89,12 +85,12 @@ def damage_a_file(data, earlier, rng):
         if path.is_file() and path.stat().st_size > 0:
             kinds.setdefault(re.sub(r"\d+", "", str(path.relative_to(data))), []).append(path)
     path = rng.choice(kinds[rng.choice(sorted(kinds))])
-    fault = rng.choice(FAULTS)
+    fault = "bad block" if has_bad_blocks() else rng.choice(FAULTS)
     offset = rng.randrange(max(1, len(path.read_bytes().rstrip(b"\0"))))
-    if fault == "flip":
+    if fault in ("flip", "bad block"):
         # Another digit in FORMAT names a later version, which a broker must refuse.
         digit = path.name == "FORMAT" and path.read_bytes()[offset:offset + 1].isdigit()
-        flip_bit(path, offset, 6 if digit else rng.randrange(8))
+        damage(path, offset, 6 if digit else rng.randrange(8))
     elif fault == "truncate":
         with open(path, "r+b") as file:
             file.truncate(offset)
@@ -168,7 +164,10 @@ def fault_during_repair(cluster, victim, rng):
     fault = rng.choice(("crash", "damage", "restore"))
     if fault == "damage":
         for path in victim.data.glob("journal/segment-*"):
-            path.unlink()
+            if has_bad_blocks():
+                damage(path, 0)
+            else:
+                path.unlink()
     elif fault == "restore":
         victim.wipe()
         shutil.copytree(victim.directory / "earlier", victim.data)
@@ -269,7 +268,8 @@ MODES = {"cluster": play_cluster, "single": play_single, "repairs": play_repairs
 
 def play(mode, seed):
     print(f"{mode}, seed {seed}", flush=True)
-    with tempfile.TemporaryDirectory(prefix="leveret-faults-") as directory:
+    form = bad_blocks if seed % 3 == 0 else contextlib.nullcontext
+    with form(), tempfile.TemporaryDirectory(prefix="leveret-faults-") as directory:
         MODES[mode](Path(directory), random.Random(seed))
 
 

@@ -21,7 +21,8 @@ import yaml
 import certificates
 import leveret_broker
 from cluster_nodes import OperateCase, PortHolder, hang_up
-from file_faults import ctl, flip_bit, publish, take_all
+from disk_damage import damage
+from file_faults import ctl, publish, take_all
 from leveret_broker import ROOT, BrokerCase, needs_own_broker
 from polling import await_true
 
@@ -204,7 +205,7 @@ class OneNode(BrokerCase):
         publish(self.broker, range(100))
         await_true(tables, self.broker.log_text)
         self.broker.stop()
-        flip_bit(tables()[0], tables()[0].stat().st_size // 2)
+        damage(tables()[0], tables()[0].stat().st_size // 2)
         self.broker.start()
         self.assertRaises(pika.exceptions.ChannelClosedByBroker, take_all, self.broker, [])
         self.await_metric("rabbitmq_storage_problems")

@@ -1,14 +1,14 @@
 """Fills and drains backlogs in a cluster of three nodes with small volumes and little memory.
 
 After each round, every node's disk use must return to its level after the first round. The
-defaults are those of a Marathon deployment. It needs root, to mount ext4 on loop devices.
+defaults are those of a Marathon deployment. It needs root, to mount loop devices.
+LEVERET_FILE_SYSTEM chooses ext4, xfs or btrfs.
 """
 
 import argparse
 import faulthandler
 import os
 import shutil
-import subprocess
 import sys
 import tempfile
 import time
@@ -22,15 +22,6 @@ from polling import await_true
 MB = 1 << 20
 BODY_BYTES = 50_000
 WINDOW = 100
-
-
-def mount_volume(directory, megabytes):
-    image = directory.with_suffix(".img")
-    with open(image, "wb") as file:
-        file.truncate(megabytes * MB)
-    subprocess.run(["mkfs.ext4", "-q", "-m0", image], check=True)
-    directory.mkdir()
-    subprocess.run(["mount", "-o", "loop", image, directory], check=True)
 
 
 def fill(broker, count):
@@ -95,15 +86,17 @@ def main():
     parser.add_argument("--memory-mb", type=int, default=512)
     arguments = parser.parse_args()
     faulthandler.cancel_dump_traceback_later()
-    if reason := small_volume.lacks():
+    kind = small_volume.FILE_SYSTEM or "ext4"
+    if reason := small_volume.lacks(kind):
         sys.exit(reason)
     with tempfile.TemporaryDirectory(prefix="leveret-backlogs-") as directory:
         cluster = Cluster(Path(directory), 3, 3, replicate="durable")
         cluster.discovery.append(
             f"total_memory_available_override_value={arguments.memory_mb * MB}")
+        volumes = []
         try:
             for node in cluster.nodes:
-                mount_volume(node.data, arguments.volume_mb)
+                volumes.append(small_volume.SmallVolume(node.data, f"{arguments.volume_mb}m", kind))
             cluster.start()
             cluster.await_ready()
             play(cluster, arguments)
@@ -113,8 +106,8 @@ def main():
             raise
         finally:
             cluster.close()
-            for node in cluster.nodes:
-                subprocess.run(["umount", "--lazy", node.data], check=False)
+            for volume in volumes:
+                volume.close()
 
 
 if __name__ == "__main__":

@@ -1,5 +1,5 @@
-"""A disk whose syncs fail: ext4 on a loop device whose backing file has no
-room left.
+"""A disk whose syncs fail: a loop device whose backing file has no room left.
+LEVERET_FILE_SYSTEM chooses ext4, xfs or btrfs.
 
     sudo LEVERET=BINARY python3 loop_disk.py [--rounds 20] [--seed N]
 
@@ -25,13 +25,17 @@ import time
 from pathlib import Path
 
 import raw_amqp
+import small_volume
 from leveret_broker import Broker
 
 MB = 1 << 20
 SKIPPED = 77
 QUEUE = "numbers"
-DISK_MB = 160
-# linux/ext4.h: EXT4_IOC_SHUTDOWN, EXT4_GOING_FLAGS_NOLOGFLUSH.
+KIND = small_volume.FILE_SYSTEM or "ext4"
+# XFS needs this size.
+DISK_MB = 300
+# linux/ext4.h: EXT4_IOC_SHUTDOWN, EXT4_GOING_FLAGS_NOLOGFLUSH. XFS and btrfs
+# have the same numbers.
 SHUTDOWN = 0x8004587D
 WITHOUT_FLUSH = 2
 
@@ -72,15 +76,7 @@ class Disk:
         # A write that has room for a part only counts as done: one page each.
         queue = Path("/sys/block") / Path(self.device).name / "queue"
         (queue / "max_sectors_kb").write_text("4")
-        run(
-            "mkfs.ext4",
-            "-q",
-            "-b",
-            "4096",
-            "-E",
-            "nodiscard,lazy_itable_init=0,lazy_journal_init=0",
-            self.device,
-        )
+        small_volume.make_file_system(KIND, self.device)
         self.mount()
 
     def trim(self):
@@ -98,6 +94,11 @@ class Disk:
             os.close(directory)
         run("umount", self.data)
         self.mount()
+
+    def revive(self):
+        """btrfs turns read-only when it cannot write its metadata."""
+        if os.statvfs(self.data).f_flag & os.ST_RDONLY:
+            self.lose_page_cache(power_failure=False)
 
     def leave_room(self, size):
         """For so many octets of new blocks; None = for all."""
@@ -208,6 +209,7 @@ def play(disk, numbers, choice, broker):
         flush=True,
     )
     if not goes_on:
+        disk.revive()
         broker.start()
     numbers.publish(broker, choice.randrange(1, 2_000))
     broker.kill()

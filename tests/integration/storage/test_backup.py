@@ -1,5 +1,6 @@
 """`leveret ctl backup`: a copy of a running node that another broker opens."""
 
+import os
 import subprocess
 import tempfile
 import threading
@@ -9,6 +10,7 @@ from pathlib import Path
 import pika
 
 from cluster_nodes import OperateCase, connect
+from disk_damage import damage, has_bad_blocks
 from leveret_broker import LEVERET, Broker, needs_own_broker
 
 PERSISTENT = pika.BasicProperties(delivery_mode=2)
@@ -157,14 +159,25 @@ class BackupTest(unittest.TestCase):
         self.assertEqual(0, self.broker.stop())
         self.broker.start()
         table = max(store.glob("*.sst"), key=lambda path: path.stat().st_size)
-        with open(table, "r+b") as file:
-            first = file.read(1)[0]
-            file.seek(0)
-            file.write(bytes([first ^ 1]))
+        damage(table, 0)
         done = back_up(self.broker.data_dir, self.directory / "copy")
         self.assertNotEqual(0, done.returncode)
-        self.assertIn("fails verification", done.stderr)
+        cause = "is damaged: the block at offset 0" if has_bad_blocks() else "fails verification"
+        self.assertIn(cause, done.stderr)
         self.assertEqual([], list((self.directory / "copy").iterdir()))
+
+    @unittest.skipUnless(os.geteuid() == 0, "only root can drop capabilities")
+    def test_the_parent_of_the_target_need_not_be_listable(self):
+        self.broker.stop()
+        self.broker.prefix = ["setpriv", "--bounding-set=-dac_override,-dac_read_search"]
+        self.broker.start()
+        parent = self.directory / "backups"
+        (parent / "existing").mkdir(parents=True)
+        parent.chmod(0o300)
+        for name in "existing", "new":
+            done = back_up(self.broker.data_dir, parent / name)
+            self.assertEqual(0, done.returncode, done.stderr)
+            self.assertTrue((parent / name / "copied").exists())
 
     def test_a_place_that_will_not_do_is_named(self):
         full = self.directory / "full"

@@ -2,13 +2,15 @@
 
 import contextlib
 import json
+import statistics
 import unittest
 
 import pika
 
 import file_faults
 import leveret_broker
-from file_faults import ctl, flip_bit, publish, take_all
+from disk_damage import damage
+from file_faults import body_of, ctl, publish, take_all
 from leveret_broker import Broker, BrokerCase, needs_own_broker
 from polling import await_true
 
@@ -52,7 +54,10 @@ class DamagedTable(BrokerCase):
         await_true(self.has_large_table, self.broker.log_text)
         self.broker.stop()
         table = self.large_tables()[0]
-        flip_bit(table, table.stat().st_size // 2)
+        # A bad block at the edge of a message would take its neighbour too.
+        content = table.read_bytes()
+        places = [content.find(body_of(number)[20_000:20_032]) for number in range(100)]
+        damage(table, statistics.median_low(place for place in places if place >= 0))
         self.broker.start()
 
         numbers = []

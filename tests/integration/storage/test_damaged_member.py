@@ -12,6 +12,7 @@ import urllib.request
 
 import pika
 
+import disk_damage
 import file_faults
 from cluster_nodes import Node, OperateCase, PortHolder, connect, hang_up
 from leveret_broker import Broker, needs_own_broker, suspend
@@ -19,6 +20,8 @@ from polling import await_true
 from stream_clients import TRACKED, Reader, append, declare
 
 PERSISTENT = pika.BasicProperties(delivery_mode=2)
+# This message keeps those before and after it in different blocks of the journal.
+SPACER = bytes(disk_damage.BLOCK_BYTES)
 
 
 def bodies(first, last):
@@ -29,15 +32,13 @@ def set_aside(node):
     return list(node.data.glob("set-aside-*"))
 
 
-def flip_bit(node, body):
+def damage_journal(node, body):
     """Damages the journal of a stopped node where it has `body`."""
     for path in (node.data / "journal").glob("segment-*"):
-        with open(path, "r+b") as segment:
+        with open(path, "rb") as segment:
             at = segment.read(8 << 20).find(body)
-            if at >= 0:
-                segment.seek(at)
-                segment.write(bytes([body[0] ^ 1]))
-                return
+        if at >= 0:
+            return disk_damage.damage(path, at)
     raise AssertionError(f"the journal of {node.name} does not have {body}")
 
 
@@ -164,7 +165,7 @@ class DamagedMemberTest(ReplicaCase):
             self.back_up(node)  # Afterwards the node's journal has all messages.
         for node in nodes:
             node.stop()
-            flip_bit(node, bodies(10, 11)[0])
+            damage_journal(node, bodies(10, 11)[0])
 
     def test_a_damaged_member_is_replaced_without_an_operator(self):
         node = self.nodes[2]
@@ -204,6 +205,8 @@ class DamagedMemberTest(ReplicaCase):
         channel.queue_declare("local", durable=True)
         channel.queue_bind("local", "amq.fanout")
         self.publish(node, bodies(100, 105), "local")
+        channel.queue_declare("spacer", durable=True)
+        self.publish(node, [SPACER], "spacer")
         self.damage(node)
         self.restart(node)
         node.await_log("queue 'local' in vhost '/' is restored")
@@ -234,9 +237,9 @@ class UnreplicatedStreamTest(ReplicaCase):
         reader = Reader(connection, "first", TRACKED, tag="billing")
         self.assertEqual(list(range(5)), reader.numbers(5))
         connection.close()
-        self.publish(node, bodies(0, 3), "local")
+        self.publish(node, [SPACER, *bodies(0, 3), SPACER], "local")
         node.stop()
-        flip_bit(node, bodies(1, 2)[0])
+        damage_journal(node, bodies(1, 2)[0])
         self.restart(node)
         node.await_log("queue 's' in vhost '/' is restored")
         connection = self.channel(node).connection
@@ -318,15 +321,15 @@ class DamageWhileRunningTest(ReplicaCase):
             for path in set(node.data.glob("store/*.sst")) - flipped:
                 with contextlib.suppress(FileNotFoundError):
                     if path.stat().st_size > 500_000:
-                        file_faults.flip_bit(path, 150_000)
+                        disk_damage.damage(path, 150_000)
                         flipped.add(path)
             return "stored data is damaged" in node.log()
 
         await_true(damage_is_found, node.log)
         node.await_log("the replicas are complete again")
         node.stop()
-        file_faults.flip_bit(node.data / "cluster" / "node", 20)
-        file_faults.flip_bit(node.data / "FORMAT", 0)
+        disk_damage.damage(node.data / "cluster" / "node", 20)
+        disk_damage.damage(node.data / "FORMAT", 0)
         self.restart(node)
         self.assertIn("its backup is used", node.log())
         self.assertEqual(1, node.log().count("moves its data"))

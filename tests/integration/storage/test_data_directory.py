@@ -15,7 +15,7 @@ from cluster_nodes import Cluster, OperateCase, connect
 from leveret_broker import LEVERET, ROOT, Broker, needs_own_broker
 from manual_blocks import blocks
 from polling import await_true
-from test_damaged_member import flip_bit
+from test_damaged_member import damage_journal
 
 NOBODY = 65534
 FOREIGN = ("rabbit@old/schema.DAT", "rabbit@old/quorum/meta.dets", "rabbit@old-feature_flags",
@@ -120,7 +120,7 @@ class ForeignFiles(OperateCase):
             self.publish(last.await_ready(), body)
         self.ctl(last, "backup", str(self.directory / "caught up"))
         last.stop()
-        flip_bit(last, b"a message to damage")
+        damage_journal(last, b"a message to damage")
         cluster.start([last])
         last.await_log("the replicas are complete again")
         for directory in (*(node.data for node in cluster.nodes), backup):

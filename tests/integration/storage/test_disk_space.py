@@ -2,7 +2,6 @@
 
 import contextlib
 import os
-import shutil
 import struct
 import subprocess
 import time
@@ -14,6 +13,7 @@ import raw_amqp
 import released
 import small_volume
 from cluster_nodes import Cluster, OperateCase
+from disk_damage import damage, has_bad_blocks
 from leveret_broker import LEVERET, BrokerCase, needs_own_broker
 from polling import await_true
 
@@ -59,10 +59,10 @@ def table_bytes(data_dir):
     return total
 
 
-def mount(case, directory, options):
-    if reason := small_volume.lacks():
+def mount(case, directory, options, kind="tmpfs"):
+    if reason := small_volume.lacks(kind):
         case.skipTest(reason)
-    volume = small_volume.SmallVolume(directory, options)
+    volume = small_volume.SmallVolume(directory, options, kind)
     case.addCleanup(volume.close)
     return volume
 
@@ -83,16 +83,15 @@ class Scratch(BrokerCase):
         scratch = self.broker.data_dir / "scratch"
         await_true(lambda: scratch.exists() and scratch.stat().st_size > 2 * MB,
                    self.broker.log_text)
-        with open(scratch, "r+b") as file:
-            byte = os.pread(file.fileno(), 1, MB)[0]
-            os.pwrite(file.fileno(), bytes([byte ^ 1]), MB)
+        damage(scratch, MB)
         received = set()
         with pika.BlockingConnection(pika.URLParameters(self.broker.url)) as connection:
             channel = connection.channel()
             with self.assertRaisesRegex(pika.exceptions.ChannelClosed, "damaged messages"):
                 while body := channel.basic_get("q", auto_ack=True)[2]:
                     received.add(body)
-            self.assertIn("has a wrong checksum", self.broker.log_text())
+            cause = "Input/output error" if has_bad_blocks() else "has a wrong checksum"
+            self.assertIn(cause, self.broker.log_text())
             channel = connection.channel()
             channel.queue_declare("other", durable=True)
             channel.basic_publish("", "other", b"works")
@@ -280,16 +279,7 @@ class FullBtrfs(BrokerCase):
     settings = ("journal.size=8MB",)
 
     def new_broker(self):
-        if reason := small_volume.lacks() or (not shutil.which("mkfs.btrfs") and "no btrfs-progs"):
-            self.skipTest(reason)
-        image, data = self.directory / "image", self.directory / "data"
-        with open(image, "wb") as file:
-            file.truncate(400 * MB)
-        data.mkdir()
-        subprocess.run(["mkfs.btrfs", "-q", image], check=True)
-        if subprocess.run(["mount", "-o", "loop", image, data], check=False).returncode != 0:
-            self.skipTest("btrfs cannot be mounted here")
-        self.addCleanup(subprocess.run, ["umount", "--lazy", data], check=True)
+        mount(self, self.directory / "data", "300m", "btrfs")
         return super().new_broker()
 
     def test_a_broker_starts_and_its_backlog_can_be_consumed(self):

@@ -2,7 +2,8 @@
 
 After any history, the journal has never waited for space, the memory is within its limit, a start
 succeeds, consumers can take every confirmed message, and a purge ends the alarm. LEVERET_SEED names
-the first seed, and LEVERET_SEEDS their number."""
+the first seed, and LEVERET_SEEDS their number. LEVERET_FILE_SYSTEM replaces tmpfs by ext4, xfs or
+btrfs."""
 
 import collections
 import contextlib
@@ -31,6 +32,11 @@ MEMORY_KIB = 128 << 10
 SETTINGS = ["journal.size=8MB", "disk_free_limit.absolute=1MB",
             f"total_memory_available_override_value={MEMORY_KIB}KiB"]
 VOLUME = "48m"
+KIND = small_volume.FILE_SYSTEM or "tmpfs"
+if KIND != "tmpfs":
+    # Such a volume is a part of a larger file system, from whose size the budgets must not follow.
+    VOLUME = "64m"
+    SETTINGS.append("store.volume_size=64MiB")
 NOISE = random.Random(0).randbytes(200_000)
 UNCONFIRMED = b"%08d" % -1 + NOISE[:100_000]
 DEAD_LETTERS = {"x-dead-letter-exchange": "", "x-dead-letter-routing-key": "dead"}
@@ -192,11 +198,11 @@ class History:
 @needs_own_broker
 class Histories(unittest.TestCase):
     def setUp(self):
-        if reason := small_volume.lacks():
+        if reason := small_volume.lacks(KIND):
             self.skipTest(reason)
 
     def mount(self, stack, directory):
-        volume = small_volume.SmallVolume(directory, VOLUME)
+        volume = small_volume.SmallVolume(directory, VOLUME, KIND)
         stack.callback(volume.close)
         return volume
 

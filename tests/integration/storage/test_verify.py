@@ -7,7 +7,8 @@ import subprocess
 
 import leveret_broker
 from cluster_nodes import Cluster, OperateCase, connect
-from file_faults import PERSISTENT, body_of, ctl, flip_bit, publish
+from disk_damage import damage
+from file_faults import PERSISTENT, body_of, ctl, publish
 from leveret_broker import LEVERET, Broker, BrokerCase, needs_own_broker
 from polling import await_true
 
@@ -61,7 +62,7 @@ class OneNode(BrokerCase):
         places = only_copies(before)
         self.assertTrue(places)
         for file in places:
-            for harm in (lambda path: flip_bit(path, places[file]), lambda path: path.unlink()):
+            for harm in (lambda path: damage(path, places[file]), lambda path: path.unlink()):
                 copy = shutil.copytree(backup, self.directory / "copy")
                 harm(copy / file.relative_to(backup))
                 done = verify(copy, scratch)
