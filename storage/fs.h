@@ -26,6 +26,7 @@ public:
     virtual ~File() = default;
 
     /// Octets [offset, offset + size) into `to`; fewer only at the end of the file. Answers how many.
+    /// It returns `corrupt` for a bad block, and fills `to` all the same (storage/bad_blocks.h).
     virtual Result<std::size_t> read(std::uint64_t offset, char* to, std::size_t size) = 0;
     /// All of `bytes` or an error; after an error any part may have been written.
     virtual Result<void> write(std::uint64_t offset, ByteView bytes) = 0;
