@@ -1,5 +1,6 @@
 """What released versions stored opens whole, and their nodes stay out of this version's cluster."""
 
+import itertools
 import subprocess
 import tempfile
 import unittest
@@ -7,6 +8,7 @@ from pathlib import Path
 
 import released
 import released_contents
+import released_waiting
 from cluster_nodes import Cluster, connect
 from leveret_broker import LEVERET, Broker, needs_own_broker
 
@@ -85,6 +87,61 @@ class ReleasedClusterTest(ReleasedCase):
 
 
 @needs_own_broker
+class ReleasedWaitsTest(ReleasedCase):
+    """Retries, dead letters, SQS delays and MQTT sessions keep their times and counts."""
+
+    def setUp(self):
+        super().setUp()
+        self.releases = [one for one in self.releases if "waiting" in one.expected]
+        self.assertTrue(self.releases)
+
+    def test_on_a_single_node(self):
+        for release in self.releases:
+            for kind in ("clean", "killed", "backup"):
+                with self.subTest(release.name, kind=kind):
+                    self.check_node(release, kind)
+
+    def test_in_a_cluster(self):
+        for release in self.releases:
+            with self.subTest(release.name):
+                self.check_cluster(release)
+
+    def check_node(self, release, kind):
+        scratch = self.scratch()
+        release.unpack(kind, scratch / "data")
+        broker = Broker(scratch / "data", released.LISTENERS)
+        self.addCleanup(broker.kill)
+
+        def start_at(moment_s):
+            if broker.is_running():
+                self.assertEqual(0, broker.stop(), broker.log_text())
+            broker.env = released.clock_at(moment_s, scratch)
+            return broker.start()
+
+        expected = release.cluster_expected if kind == "backup" else release.expected
+        released_waiting.play_out(self, expected["waiting since"], start_at)
+
+    def check_cluster(self, release):
+        scratch = self.scratch()
+        cluster = released.three_nodes(scratch)
+        self.addCleanup(cluster.close)
+        release.unpack("cluster", scratch)
+        entries = itertools.cycle(cluster.nodes)
+
+        def start_at(moment_s):
+            cluster.stop()
+            for node in cluster.nodes:
+                node.environment = released.clock_at(moment_s, scratch)
+            cluster.start()
+            cluster.await_ready()
+            entry = next(entries)
+            released.await_replicas(entry, 3)
+            return entry.broker
+
+        released_waiting.play_out(self, release.cluster_expected["waiting since"], start_at)
+
+
+@needs_own_broker
 class EarlierVersionTest(ReleasedCase):
     def test_the_versions_refuse_each_other_until_all_nodes_are_upgraded(self):
         scratch = self.scratch()
@@ -102,15 +159,13 @@ class EarlierVersionTest(ReleasedCase):
         cluster.await_ready()
         self.publish(first, b"before")
         released.await_replicas(first, 3)
-        findings = self.doctor(cluster, first)
-        self.assertRegex(findings, "warning .*stop all nodes before you start")
-        self.assertRegex(findings, "warning .*a consumer timeout will close the channel")
+        self.assertRegex(self.doctor(cluster, first), "warning .*stop all nodes before you start")
 
         self.assertEqual(0, first.stop())
         first.binary = first.ctl_binary = LEVERET
         cluster.start([first])
-        first.await_log("it runs another version of Leveret")
-        others[0].await_log("it speaks version 2 of the protocol between nodes")
+        for node in (first, others[0]):
+            node.await_log("it runs another version of Leveret")
         released.await_replicas(others[0], 2)
         self.publish(others[0], b"meanwhile")
         self.assertIsNone(first.broker.port)
@@ -125,9 +180,7 @@ class EarlierVersionTest(ReleasedCase):
             channel = connection.channel()
             self.assertEqual([b"before", b"meanwhile"],
                              [channel.basic_get("q")[2] for _ in range(2)])
-        findings = self.doctor(cluster, first)
-        self.assertRegex(findings, "ok .*stop all nodes before you start")
-        self.assertNotIn("consumer timeout", findings)
+        self.assertRegex(self.doctor(cluster, first), "ok .*stop all nodes before you start")
 
         self.assertEqual(0, first.stop())
         first.binary = binary

@@ -20,21 +20,23 @@ import released_keys
 import released_links
 import released_retries
 import released_topics
+import released_waiting
 from cluster_nodes import Cluster
 from leveret_broker import LEVERET, ROOT, Broker
 from polling import await_true
 
 FOLDER = ROOT / "tests" / "released"
 # The folders, from the oldest version to the newest.
-NAMES = ("90864e0", "e45d485", "ca987cf", "8725843", "85e4485")
+NAMES = ("90864e0", "e45d485", "ca987cf", "8725843", "85e4485", "5ac6e16")
 HERE = Path(__file__).resolve().parent
 HTTP = ("management.tcp.ip=127.0.0.1", "management.tcp.port=0")
-LISTENERS = (*HTTP, released_keys.LISTENER)
-# Segments of 4 MB, so that most of the backlog leaves the journal.
+LISTENERS = (*HTTP, released_keys.LISTENER, *released_waiting.LISTENERS)
+# Segments of 4 MB, so that much of the backlog leaves the journal.
 SMALL_JOURNAL = "journal.size=32MB"
 # These modules fill and check the parts of `expected.json` that older versions lack.
 PARTS = {"links": released_links, "keys": released_keys, "retries": released_retries,
          "topics": released_topics}
+CHECKED_PARTS = {**PARTS, "waiting": released_waiting}
 
 
 class Release:
@@ -92,19 +94,22 @@ def previous_release():
 
 def fill(broker):
     """Fills a blank broker, and returns what `expected.json` says about it."""
+    since = {"store": released_waiting.fill(broker, "store")}
     released_contents.fill(broker)
     for module in PARTS.values():
         module.fill(broker)
+    since["journal"] = released_waiting.fill(broker, "journal")
     places = released_contents.PLACES + released_keys.PLACES
     expected = {**released_contents.contents(broker, places),
-                **{part: module.contents(broker) for part, module in PARTS.items()}}
-    return {**expected, "will": released_topics.leave_will(broker)}
+                **{part: module.contents(broker) for part, module in CHECKED_PARTS.items()}}
+    return {**expected, "will": released_topics.leave_will(broker),
+            "waiting since": since}
 
 
 def changes(expected, broker):
     """Returns what the broker lacks of a release's contents."""
     found = released_contents.changes(expected, broker)
-    for part, module in PARTS.items():
+    for part, module in CHECKED_PARTS.items():
         if part in expected:
             held = module.contents(broker)
             found += [f"{key}: {held[key]} instead of {was}"
@@ -128,7 +133,7 @@ def pack(data_dir, archive):
     subprocess.run(
         ["tar", "--sparse", "--sort=name", "--owner=0", "--group=0",
          "--numeric-owner", "--xz", "-cf", archive, "-C", data_dir, "."],
-        check=True, env={**os.environ, "XZ_OPT": "-9e"})
+        check=True, env={**os.environ, "XZ_OPT": "-6"})
 
 
 def three_nodes(directory):

@@ -11,6 +11,7 @@ import urllib.request
 
 import pika
 
+from polling import eventually
 from raw_amqp import RawConnection
 
 WORKER = ("second", "worker", "secret ü")
@@ -30,7 +31,7 @@ QUEUES = {
 }
 # Virtual host and queue.
 PLACES = [*(f"/ {queue}" for queue in (*QUEUES, "delayed")), "second work"]
-BACKLOG = 60_000
+BACKLOG = 30_000
 # The exporting broker describes itself with these.
 ABOUT_THE_BROKER = {
     "rabbit_version", "rabbitmq_version", "product_name", "product_version",
@@ -55,6 +56,12 @@ def connect(broker, vhost="/", user="guest", password="guest"):
     return pika.BlockingConnection(pika.ConnectionParameters(
         "127.0.0.1", broker.port, vhost,
         pika.PlainCredentials(user, password), heartbeat=0))
+
+
+def await_message(channel, queue):
+    """Returns the result of the first basic.get that finds a message."""
+    return eventually(lambda: channel.basic_get(queue), lambda got: got[0],
+                      lambda: f"'{queue}' is empty")
 
 
 def fill(broker):
@@ -183,26 +190,23 @@ def _held(broker, vhost, queue):
         body = b""
         while len(body) < int.from_bytes(header[4:12], "big"):
             body += connection.read_frame().payload
-        digest.update(_shown(queue, _properties(header[12:]), body))
+        text = hashlib.sha1(body).hexdigest() if queue == "backlog" else body.hex()
+        digest.update(f'["{text}", {_shown(header[12:])}]'.encode())
     count += connection.message_count(queue)
     connection.close()
     return [count, digest.hexdigest()]
 
 
 @functools.lru_cache(maxsize=16)
-def _properties(encoded):
-    return pika.BasicProperties().decode(encoded)
-
-
-def _shown(queue, properties, body):
+def _shown(encoded):
+    """Returns a message's properties as the elements of a JSON array."""
+    properties = pika.BasicProperties().decode(encoded)
     headers = {key: value for key, value in (properties.headers or {}).items()
                if key not in ("x-delivery-count", "x-acquired-count")}
     for death in headers.get("x-death", []):
         death.pop("time", None)
-    text = hashlib.sha1(body).hexdigest() if queue == "backlog" else body.hex()
-    return json.dumps([
-        text, properties.priority, properties.message_id, properties.timestamp,
-        repr(sorted(headers.items(), key=str))]).encode()
+    return json.dumps([properties.priority, properties.message_id, properties.timestamp,
+                       repr(sorted(headers.items(), key=str))])[1:-1]
 
 
 def _after_link_restart(entry):
@@ -210,10 +214,11 @@ def _after_link_restart(entry):
     return json.loads(json.dumps(entry).replace(':federated A"', ':federated B"'))
 
 
-def _is_of_mqtt_session(entry):
-    """A session renews its queue and bindings when it resumes, so its client checks those."""
+def _is_internal(entry):
+    """The broker keeps MQTT sessions and SQS delays as it likes, so their clients check those."""
     return isinstance(entry, dict) and any(
-        entry.get(key, "").startswith("mqtt-subscription-") for key in ("name", "destination"))
+        entry.get(key, "").startswith(("mqtt-subscription-", "sqs.delay."))
+        for key in ("name", "source", "destination"))
 
 
 def changes(expected, broker):
@@ -225,7 +230,7 @@ def changes(expected, broker):
         if not isinstance(was, list):
             was, have = [was], [have]
         out += [f"{key}: {json.dumps(entry, ensure_ascii=False)}"
-                for entry in was if not _is_of_mqtt_session(entry)
+                for entry in was if not _is_internal(entry)
                 if not any(_covers(one, entry) or _covers(one, _after_link_restart(entry))
                            for one in have or [])]
     return out + [

@@ -2,7 +2,7 @@
 whether a broker still has them. The checks can be repeated, because they consume none of these."""
 
 from polling import await_true
-from released_contents import PERSISTENT, ask, connect
+from released_contents import PERSISTENT, ask, await_message, connect
 
 FAILURES = 3
 QUORUM = {"x-queue-type": "quorum"}
@@ -22,7 +22,8 @@ def fill(broker):
             channel.queue_declare(queue, durable=True, arguments=arguments)
             channel.basic_publish("", queue, b"job", PERSISTENT)
         for queue in ["counted"] * FAILURES + ["retries", "undeliverable"]:
-            channel.basic_reject(_get(channel, queue)[0].delivery_tag, queue != "undeliverable")
+            tag = await_message(channel, queue)[0].delivery_tag
+            channel.basic_reject(tag, requeue=queue != "undeliverable")
 
 
 def contents(broker):
@@ -35,12 +36,5 @@ def contents(broker):
     with connect(broker) as connection:
         channel = connection.channel()
         # Each of these checks may add to the count.
-        failures = min(FAILURES, _get(channel, "counted")[1].headers["x-delivery-count"])
+        failures = min(FAILURES, await_message(channel, "counted")[1].headers["x-delivery-count"])
         return {"failures": failures, "early retry": channel.basic_get("retries")[2]}
-
-
-def _get(channel, queue):
-    got = []
-    await_true(lambda: got.append(channel.basic_get(queue)) or got[-1][0],
-               lambda: f"'{queue}' is empty")
-    return got[-1]
