@@ -66,7 +66,12 @@ class Release:
         """Unpacks the archive `kind`.tar.xz. Returns when it was written, in seconds."""
         with tarfile.open(self.folder / f"{kind}.tar.xz") as archive:
             archive.extractall(data_dir)
-            return int(max(member.mtime for member in archive.getmembers()))
+            written_s = int(max(member.mtime for member in archive.getmembers()))
+        # An archive has the ballast as one hole, which a broker would not adopt.
+        for path in Path(data_dir).rglob("ballast"):
+            with path.open("r+b") as ballast:
+                os.posix_fallocate(ballast.fileno(), 0, path.stat().st_size)
+        return written_s
 
     def binary(self, directory):
         """Nothing where this machine cannot run it."""
@@ -130,6 +135,8 @@ def clock_at(moment_s, directory):
 
 def pack(data_dir, archive):
     """Preallocated files are mostly holes."""
+    for ballast in Path(data_dir).rglob("ballast"):
+        subprocess.run(["fallocate", "--dig-holes", ballast], check=True)
     subprocess.run(
         ["tar", "--sparse", "--sort=name", "--owner=0", "--group=0",
          "--numeric-owner", "--xz", "-cf", archive, "-C", data_dir, "."],
