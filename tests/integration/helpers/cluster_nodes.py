@@ -201,14 +201,15 @@ class Cluster:
         """Until each of them says the same cluster of so many members; answers its id."""
         seen = {}
 
+        def is_complete(node):
+            one = seen[node.name] = node.status()
+            return (one and one.get("leveret", {}).get("cluster_id") and one["leveret"]["leader"]
+                    and (len(one["disk_nodes"]), len(one["running_nodes"])) ==
+                    (size, running or size))
+
         def agreed():
-            for node in nodes or self.nodes:
-                seen[node.name] = node.status()
-            ids = {one and one.get("leveret", {}).get("cluster_id") for one in seen.values()}
-            return (len(ids) == 1 and all(ids) and all(
-                len(one["disk_nodes"]) == size and
-                len(one["running_nodes"]) == (running or size) and one["leveret"]["leader"]
-                for one in seen.values()))
+            return (all(map(is_complete, nodes or self.nodes))
+                    and len({one["leveret"]["cluster_id"] for one in seen.values()}) == 1)
 
         await_true(agreed, lambda: json.dumps(seen, indent=1) + "".join(
             f"\n== {node.name}\n{node.log()}" for node in self.nodes if node.broker))

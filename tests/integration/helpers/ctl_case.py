@@ -44,4 +44,4 @@ class CtlCase(BrokerCase):
 
     def wait_for(self, ask, expected):
         """Closing is not done in the moment of its answer: clients answer too."""
-        return eventually(ask, lambda seen: seen == expected, pause_s=0.01)
+        return eventually(ask, lambda seen: seen == expected)
