@@ -54,7 +54,7 @@ readonly service_packages=(
     dpkg-dev pkgconf systemd git python3-venv python3-pytest python3-pytest-xdist nodejs zsh
     "${java_packages[@]}" librabbitmq-client-java
 )
-readonly browser_packages=(chromium chromium-driver python3-selenium)
+readonly browser_packages=(chromium-headless-shell chromium-driver python3-selenium)
 readonly test_packages=("${client_packages[@]}" "${service_packages[@]}" "${browser_packages[@]}")
 readonly package_packages=(python3 dpkg-dev lintian "${java_packages[@]}")
 readonly fuzz_packages=(clang-22 libclang-rt-22-dev llvm-22)

@@ -3,9 +3,13 @@
 Each wait ends as soon as it may; only what hangs meets its limit.
 """
 
+import atexit
+import contextlib
+import functools
 import os
 import re
 import tempfile
+import types
 
 from selenium import webdriver
 from selenium.common.exceptions import (
@@ -17,10 +21,13 @@ from selenium.webdriver.support.ui import WebDriverWait
 from leveret_broker import spawn
 
 HANGS_S = 300
+# This build has Chromium's engine without its toolbars, which cost more than the page does.
+PROGRAM = "/usr/bin/chromium-headless-shell"
+WINDOW_SIZE = (1200, 1000)
 ARGUMENTS = (
-    "--headless=new", "--disable-gpu", "--disable-quic", "--no-first-run",
+    "--disable-gpu", "--disable-quic", "--no-first-run",
     "--disable-background-networking", "--disable-component-update",
-    "--disable-sync", "--disable-dev-shm-usage", "--window-size=1200,1000",
+    "--disable-sync", "--disable-dev-shm-usage", "--window-size={},{}".format(*WINDOW_SIZE),
     # It ends with the driver, however that ends.
     "--remote-debugging-pipe",
 )
@@ -47,6 +54,8 @@ class Browser:
             prefix="leveret-browser-", ignore_cleanup_errors=True)
         case.addCleanup(profile.cleanup)
         options = webdriver.ChromeOptions()
+        options.binary_location = PROGRAM
+        options.set_capability("browserName", "chrome-headless-shell")
         options.set_capability("goog:loggingPrefs", {"browser": "ALL"})
         for argument in (*ARGUMENTS, f"--user-data-dir={profile.name}"):
             options.add_argument(argument)
@@ -58,6 +67,20 @@ class Browser:
         case.addCleanup(self.driver.quit)
         # A file that is chosen is read where it is.
         self.driver.file_detector = UselessFileDetector()
+
+    def reset(self):
+        """Leaves one blank tab, which has no session storage, and an empty console."""
+        driver = self.driver
+        used = driver.window_handles
+        driver.switch_to.new_window("tab")
+        blank = driver.current_window_handle
+        for handle in used:
+            driver.switch_to.window(handle)
+            driver.delete_all_cookies()
+            driver.close()
+        driver.switch_to.window(blank)
+        driver.set_window_size(*WINDOW_SIZE)
+        self.errors()
 
     def until(self, condition, what):
         """Waits for `condition()` to be true, and returns it."""
@@ -132,3 +155,17 @@ class Browser:
     def errors(self):
         """What the console has had to say since it was asked last."""
         return [entry["message"] for entry in self.driver.get_log("browser")]
+
+
+@functools.cache
+def _browser_of_process():
+    ending = contextlib.ExitStack()
+    atexit.register(ending.close)
+    return Browser(types.SimpleNamespace(addCleanup=ending.callback))
+
+
+def blank_tab(case):
+    """Returns a browser for this case. Chromium is slow to start, so a process has only one."""
+    browser = _browser_of_process()
+    case.addCleanup(browser.reset)
+    return browser

@@ -1,6 +1,6 @@
 """The base of the web page's tests: a broker, a client and a browser."""
 
-from browser import Browser
+from browser import blank_tab
 from management_api import ManagementCase
 
 # What a page must never take for its own.
@@ -25,7 +25,7 @@ class PageCase(ManagementCase):
 
     def setUp(self):
         super().setUp()
-        self.browser = Browser(self)
+        self.browser = blank_tab(self)
         self.connection = self.connect("shop")
         self.channel = self.connection.channel()
         self.home = f"http://127.0.0.1:{self.broker.http_port}/some/where"

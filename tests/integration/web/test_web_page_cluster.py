@@ -7,7 +7,7 @@ import urllib.request
 import pika
 
 import leveret_broker
-from browser import Browser
+from browser import blank_tab
 from cluster_nodes import OperateCase, connect
 from page_case import HOSTILE, log_in
 
@@ -78,7 +78,7 @@ class Outage(OperateCase):
         self.fill(home, HOSTILE, 7, QUORUM)
         self.fill(home, "orders", 4, QUORUM)
         self.fill(third, "single", 2)
-        page = Browser(self)
+        page = blank_tab(self)
         address = f"http://127.0.0.1:{home.broker.http_port}/"
         log_in(page, address)
 

@@ -1,6 +1,6 @@
 """The web page shows MQTT's retained messages and sessions."""
 
-from browser import Browser
+from browser import blank_tab
 from leveret_broker import main, needs_own_broker
 from mqtt_case import LASTING, MqttCase
 from mqtt_wire import Message
@@ -14,7 +14,7 @@ class InChromium(MqttCase):
         device.subscribe({"commands/lamp/+": 1})
         for topic in ("hall/door", "hall/light"):
             self.publish(device, topic, "<b>on</b>", retain=True)
-        browser, home = Browser(self), f"http://127.0.0.1:{self.broker.http_port}/#"
+        browser, home = blank_tab(self), f"http://127.0.0.1:{self.broker.http_port}/#"
         log_in(browser, f"{home}/connections")
         browser.click("lamp")
         for text in ("commands/lamp/+", "status/lamp", "offline", "after a disconnection"):

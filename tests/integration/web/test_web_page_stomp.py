@@ -3,7 +3,7 @@
 import http.server
 import threading
 
-from browser import Browser
+from browser import blank_tab
 from leveret_broker import main, needs_own_broker
 from page_case import log_in
 from stomp_case import StompCase
@@ -39,7 +39,7 @@ class InChromium(StompCase):
         server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), PageHandler))
         threading.Thread(target=server.serve_forever, daemon=True).start()
         self.addCleanup(server.shutdown)
-        browser = Browser(self)
+        browser = blank_tab(self)
         browser.driver.get(
             f"http://127.0.0.1:{server.server_port}/#{self.ports()['http/web-stomp']}")
         browser.reads("text of 100000;")
