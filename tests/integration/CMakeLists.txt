@@ -71,14 +71,12 @@ string(JOIN "|" with_bad_blocks
     "^test_disk_space[.]Scratch[.]"
     "^test_verify[.]OneNode[.]test_counts_and_damage")
 
-# Starting an interpreter costs as much as a short case. So `./dev test-rest` runs the cases of these
-# files as `batch.CLASS.N`, several of a class at a time, and omits the single tests, which have the
-# label `batched`. The other files have cases that take long, or that may be skipped.
-set(short_files access ctl ctl_admin definitions doctor federation kit_faults kit_record kombu
-    management management_keys mqtt mqtt_sessions oauth2 pika prometheus queue_messages queue_tools
-    rabbitmq_4 sqs stomp stomp_ports test_broker tls tls_offers
-    dead_letters deleted_queues ldap_trust length_limits login_closes sqs_redrive)
-set(batch_size 10)
+# Starting an interpreter or a browser costs as much as a short case. So `./dev test-rest` runs
+# several cases of a file at a time, as `batch.FILE.N`, and omits the single tests, which have the
+# label `batched`.
+set(batch_size 8)
+# The watchdog limits a whole process, and these files have several long cases.
+set(unbatched_files test_cluster_restore test_manual test_released)
 
 set(environment LEVERET=$<TARGET_FILE:leveret>)
 set(unknown ${quick})
@@ -92,7 +90,7 @@ function(integration_case prefix case)
         list(APPEND labels quick)
         list(REMOVE_ITEM unknown ${name})
         set(unknown ${unknown} PARENT_SCOPE)
-    elseif(file MATCHES "^test_(.+)$" AND CMAKE_MATCH_1 IN_LIST short_files)
+    elseif(NOT file IN_LIST unbatched_files)
         list(APPEND labels batched)
         set(batched ${batched} ${case} PARENT_SCOPE)
     endif()
@@ -110,17 +108,16 @@ function(integration_cases prefix pattern)
         integration_case("${prefix}" ${case} ${ARGN})
     endforeach()
     set(unknown ${unknown} PARENT_SCOPE)
-    list(TRANSFORM batched REPLACE "[.][^.]+$" "" OUTPUT_VARIABLE classes)
-    list(REMOVE_DUPLICATES classes)
-    foreach(class IN LISTS classes)
-        string(REGEX MATCH "^[^.]+" file ${class})
+    list(TRANSFORM batched REPLACE "[.].*" "" OUTPUT_VARIABLE stems)
+    list(REMOVE_DUPLICATES stems)
+    foreach(file IN LISTS stems)
         set(members ${batched})
-        list(FILTER members INCLUDE REGEX "^${class}[.]")
+        list(FILTER members INCLUDE REGEX "^${file}[.]")
         list(LENGTH members count)
         math(EXPR last "${count} - 1")
         foreach(first RANGE 0 ${last} ${batch_size})
             list(SUBLIST members ${first} ${batch_size} batch)
-            leveret_python_test(batch.${prefix}${class}.${first} "${batch}"
+            leveret_python_test(batch.${prefix}${file}.${first} "${batch}"
                 LABELS batch
                 TARGETS leveret
                 ENVIRONMENT ${environment} PYTHONPATH=${here}/helpers:${here}/${folder_of_${file}} ${ARGN})

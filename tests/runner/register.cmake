@@ -60,6 +60,24 @@ function(leveret_write_test_index)
     file(WRITE ${PROJECT_BINARY_DIR}/test_index.json "[\n${entries}\n]\n")
 endfunction()
 
+# leveret_batch_of_cases(SANITIZERS SEEDED...): starting a program costs more than most of its cases.
+# So the programs that ASan repeats, which have most of all cases, run theirs in one process, as
+# `batch.PROGRAM`. This sets `has_batch`, and the filter `outside_batch`.
+function(leveret_batch_of_cases sanitizers)
+    set(has_batch 0)
+    if("asan" IN_LIST sanitizers AND NOT LEVERET_CI_SANITIZER STREQUAL "tsan")
+        set(has_batch 1)
+    endif()
+    set(outside_batch ${ARGN})
+    # Of the eight modes of a cluster's cases, ASan runs one without lanes, one with them, and one
+    # whose links are cut.
+    if(LEVERET_CI_SANITIZER STREQUAL "asan")
+        list(APPEND outside_batch Modes/*Seed2* Modes/*Seed3* Modes/*Seed4* Modes/*Seed6*)
+    endif()
+    list(JOIN outside_batch ":" outside_batch)
+    return(PROPAGATE has_batch outside_batch)
+endfunction()
+
 # leveret_test(NAME SOURCES ... LIBRARIES ... [LABELS ...] [SEEDED ...]): builds a GoogleTest
 # program and registers each of its cases as a quick unit test. The folders between `tests` and the
 # program become labels. The label `concurrent` marks a program with several threads, and the
@@ -85,6 +103,11 @@ function(leveret_test name)
     string(REPLACE "/" ";" areas ${folder})
     leveret_sanitizer_labels(sanitizers ${name})
     set(labels ${areas} ${ARG_LABELS} ${sanitizers} unit)
+    leveret_batch_of_cases("${sanitizers}" ${ARG_SEEDED})
+    set(case_labels ${labels} quick)
+    if(has_batch)
+        list(APPEND case_labels batched)
+    endif()
     gtest_discover_tests(${name} NO_PRETTY_VALUES DISCOVERY_TIMEOUT 600)
     # gtest_discover_tests() can set neither several labels nor a property of a single case.
     set(script ${CMAKE_CURRENT_BINARY_DIR}/${name}_properties.cmake)

@@ -85,7 +85,7 @@ run_quick_tests() {
     install_for_tests client
     build_release quick_tests
     say "the quick tests"
-    run_ctest quick release --label-regex '^quick$' "$@"
+    run_ctest quick release --label-regex '^quick$' --label-exclude '^batched$' "$@"
 }
 
 run_selected_tests() {
