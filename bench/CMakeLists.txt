@@ -1,11 +1,17 @@
 # leveret_micro_bench(FILE LIBRARIES ...): a program of the file's name, where the file is there.
+# It is built on request. A build of everything only checks that the file compiles, which takes
+# half of the time without the optimiser.
 function(leveret_micro_bench file)
     cmake_parse_arguments(ARG "" "" "LIBRARIES" ${ARGN})
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${file})
         get_filename_component(name ${file} NAME_WE)
-        add_executable(${name} ${file})
-        target_link_libraries(
-            ${name} PRIVATE ${ARG_LIBRARIES} benchmark::benchmark_main leveret_warnings)
+        add_executable(${name} EXCLUDE_FROM_ALL ${file})
+        add_library(${name}_check OBJECT ${file})
+        target_compile_options(${name}_check PRIVATE -O0)
+        foreach(target ${name} ${name}_check)
+            target_link_libraries(
+                ${target} PRIVATE ${ARG_LIBRARIES} benchmark::benchmark_main leveret_warnings)
+        endforeach()
     endif()
 endfunction()
 
