@@ -2,7 +2,8 @@
 
 clang-tidy spends most of its time on parsing the same headers, so one translation unit per module
 is several times faster than one per file. A module is a folder with a CMakeLists.txt, together
-with its subfolders. The standard headers that all units read are precompiled.
+with its subfolders. The standard headers that all units read are precompiled, and modules that read
+the same headers of the broker are first tried together.
 
 A unit that passes leaves an empty file in the folder `clang-tidy` of $LEVERET_CACHE, or else of the
 build folder. Its name is a digest of all that the result depends on, without the checkout's path.
@@ -30,6 +31,14 @@ PRECOMPILED = f"{BUILD}/units/common.pch"
 INCLUDE = re.compile(r'^\s*#\s*include\s+["<]([^">]+)[">]', re.M)
 # A file that defines one of these functions cannot share a translation unit.
 ENTRY_POINT = re.compile(r"\bint (main|LLVMFuzzerTestOneInput)\(")
+# The modules that match one pattern are tried as one unit. A module belongs to its first pattern.
+GROUPS = ("broker/(app|service|metrics|member|stomp|mqtt|logins)",
+          "bench|broker/(management|links|sqs|testkit|client|net)",
+          "broker/(amqp.*|auth|bench|ctl|http|links/drain|session|websocket)",
+          "cluster/.*|protocol|storage",
+          "tests/broker/(client|sqs)",
+          "tests/broker(/(?!bench$|core$).*)?|tests/simulation",
+          "tests/(cluster|cluster/discovery|cluster/node|protocol|storage)")
 
 
 @dataclass
@@ -124,17 +133,38 @@ def precompile(root: Path) -> None:
                     "-x", "c++-header", header, "-o", root / PRECOMPILED], check=True)
 
 
-def check_unit(root: Path, unit: Unit, tools: bytes) -> str:
-    """Returns the findings, or nothing if the unit passes."""
-    passed = mark_of(root, unit, tools)
+def make_groups(units: list[Unit]) -> list[list[Unit]]:
+    groups = defaultdict(list)
+    for unit in units:
+        patterns = [] if unit.name in unit.files else GROUPS
+        groups[next((one for one in patterns if re.fullmatch(one, unit.name)), unit.name)] += [unit]
+    return list(groups.values())
+
+
+def joined(units: list[Unit]) -> Unit:
+    return Unit(units[0].name, [file for unit in units for file in unit.files],
+                list(dict.fromkeys(word for unit in units for word in unit.options)))
+
+
+def check_group(root: Path, units: list[Unit], tools: bytes) -> str:
+    """Returns the findings, or nothing if all units pass."""
+    marks = [mark_of(root, unit, tools) for unit in units]
+    unit = joined(units)
     source_of(root, unit).write_text("".join(f'#include "{root / file}"\n' for file in unit.files))
     done = subprocess.run(command_of(root, unit), capture_output=True, text=True, check=False)
+    if done.returncode != 0 and len(units) > 1:
+        # Two modules may use the same private name, so only their own results count.
+        findings = "".join(check_group(root, [one], tools) for one in units)
+        if not findings:
+            print(f"These modules pass only one by one, which is slower:\n{done.stdout[:1000]}")
+        return findings
     if done.returncode != 0:
         return f"clang-tidy fails on {unit.name}:\n{done.stdout}{done.stderr}"
-    # If a file was saved meanwhile, it is unknown which of its versions has passed.
-    if passed == mark_of(root, unit, tools):
-        passed.parent.mkdir(parents=True, exist_ok=True)
-        passed.touch()
+    for one, mark in zip(units, marks):
+        # If a file was saved meanwhile, it is unknown which of its versions has passed.
+        if mark == mark_of(root, one, tools):
+            mark.parent.mkdir(parents=True, exist_ok=True)
+            mark.touch()
     return ""
 
 
@@ -149,14 +179,14 @@ def tool_versions() -> bytes:
 
 def run(root: Path, files: list[str]) -> bool:
     tools = tool_versions()
-    # The largest units start first, so that no core waits for a late one.
-    units = sorted(make_units(root, files), key=lambda unit: -len(unit.files))
-    units = [unit for unit in units if not mark_of(root, unit, tools).exists()]
+    units = [unit for unit in make_units(root, files) if not mark_of(root, unit, tools).exists()]
+    # The largest groups start first, so that no core waits for a late one.
+    groups = sorted(make_groups(units), key=lambda group: -len(joined(group).files))
     if units:
         precompile(root)
     clean = True
     with ThreadPoolExecutor(len(os.sched_getaffinity(0))) as pool:
-        for findings in pool.map(lambda unit: check_unit(root, unit, tools), units):
+        for findings in pool.map(lambda group: check_group(root, group, tools), groups):
             print(findings, end="", flush=True)
             clean = clean and not findings
     return clean

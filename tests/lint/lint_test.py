@@ -76,6 +76,16 @@ class Linters(CheckoutCase):
     def test_clang_tidy_checks_a_header_that_nothing_includes(self):
         self.check("clang-tidy", "broker/a.h", "int name();\n", "int Name();\n", "case style")
 
+    def test_clang_tidy_judges_the_modules_of_a_group_by_themselves(self):
+        self.write("broker/mqtt/a.cc", "static int name() { return 1; }\n")
+        self.check("clang-tidy", "broker/stomp/a.cc", "static int name() { return 2; }\n",
+                   "int Name();\n", "case style")
+
+    def test_clang_tidy_finds_a_fault_in_any_module_of_a_group(self):
+        self.write("broker/mqtt/a.cc", "int name();\n")
+        self.write("broker/stomp/a.cc", "int Name();\n")
+        self.assertIn("fails on broker/stomp", self.expect(1, "clang-tidy"))
+
     def test_clang_tidy_checks_again_when_an_exempt_header_changes(self):
         self.write(files.EXEMPT_LIST, "storage/old.h\n")
         self.write("broker/a.cc", '#include "storage/old.h"\nint size(Old old) { return old.n; }\n')
