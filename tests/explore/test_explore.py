@@ -23,6 +23,7 @@ from http_client import to_json
 from leveret_broker import LEVERET
 from operation import Run
 from steps import furnish
+from volumes import sized
 
 nodes.enter_own_network()
 
@@ -47,7 +48,7 @@ class Sample(ExploreCase):
         self.assertLessEqual({"amqp", "http"}, accepted)
 
     def test_one_node(self):
-        for seed in (1, 2, 3):
+        for seed in sized((1,), (1, 2, 3)):
             self.play(seed, 1)
 
     def test_three_nodes(self):

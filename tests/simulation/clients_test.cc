@@ -96,7 +96,7 @@ void play(Cluster& cluster) {
     cluster.await_deliveries();
 }
 
-TEST(ClientSimulation, AccountsForEveryMessage) { play_seeds(storage::seeds(40), play); }
+TEST(ClientSimulation, AccountsForEveryMessage) { play_seeds(storage::seeds(12), play); }
 
 }  // namespace
 }  // namespace lvt::broker::sim

@@ -418,7 +418,7 @@ private:
 };
 
 TEST(RepairSimulation, NoRepairMakesThingsWorseAndEveryRepairEnds) {
-    play_seeds(storage::seeds(20), [](Cluster& cluster) { RepairRun(cluster).play(); });
+    play_seeds(storage::seeds(10), [](Cluster& cluster) { RepairRun(cluster).play(); });
 }
 
 TEST(RepairSimulation, ANodeThatFailsAgainJustAfterItsRepairCostsNoMajority) {

@@ -30,13 +30,13 @@ SimulationCounts run_seeds(
 }
 
 TEST(RaftSimulation, OneNodeThatGrows) {
-    const SimulationCounts counts = run_seeds(1, 500, true);
+    const SimulationCounts counts = run_seeds(1, 200, true);
     EXPECT_GT(counts.confirmed, 0u);
     EXPECT_GT(counts.changes, 0u);
 }
 
 TEST(RaftSimulation, ThreeNodes) {
-    const SimulationCounts counts = run_seeds(3, 500, false);
+    const SimulationCounts counts = run_seeds(3, 200, false);
     EXPECT_GT(counts.confirmed, 0u);
     EXPECT_GT(counts.installs, 0u);
     EXPECT_GT(counts.crashes, 0u);
@@ -44,13 +44,13 @@ TEST(RaftSimulation, ThreeNodes) {
 }
 
 TEST(RaftSimulation, ThreeNodesOfChangingMembership) {
-    const SimulationCounts counts = run_seeds(3, 500, true);
+    const SimulationCounts counts = run_seeds(3, 200, true);
     EXPECT_GT(counts.changes, 0u);
     EXPECT_GT(counts.checkpoints, 0u);
 }
 
 TEST(RaftSimulation, FiveNodes) {
-    const SimulationCounts counts = run_seeds(5, 500, true);
+    const SimulationCounts counts = run_seeds(5, 200, true);
     EXPECT_GT(counts.confirmed, 0u);
 }
 

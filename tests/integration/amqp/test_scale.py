@@ -15,6 +15,7 @@ from cluster_nodes import OperateCase
 from counting_proxy import CountingProxy
 from leveret_broker import BrokerCase, needs_own_broker
 from polling import await_true
+from volumes import sized
 
 
 class ScaleCase(BrokerCase):
@@ -43,30 +44,31 @@ class ScaleCase(BrokerCase):
 
 class Scale(ScaleCase):
     durable = True
+    count = sized(1200, 5000)
 
     def drain(self, handlers):
         proxy = self.proxy()
-        self.send(proxy.kombu_url, scale_client.messages(range(5000)), per_connection=1000)
-        self.assertEqual(5000, scale_client.queue_size(proxy.kombu_url, self.name))
+        self.send(proxy.kombu_url, scale_client.messages(range(self.count)), per_connection=1000)
+        self.assertEqual(self.count, scale_client.queue_size(proxy.kombu_url, self.name))
         self.assertEqual(0, proxy.deliveries)
 
         start = time.monotonic()
         numbers = [number for number, _ in self.run_handlers(proxy.kombu_url, handlers)]
-        rate = 5000 / (time.monotonic() - start)
+        rate = self.count / (time.monotonic() - start)
 
-        self.assertEqual(list(range(5000)), sorted(numbers))
+        self.assertEqual(list(range(self.count)), sorted(numbers))
         self.assertEqual(0, scale_client.queue_size(proxy.kombu_url, self.name))
-        per_message = proxy.deliveries / 5000
+        per_message = proxy.deliveries / self.count
         print(f"{handlers} handler(s): {per_message:.2f} deliveries a message, {rate:.0f}/s, "
               f"{proxy.connections} connections")
         # A busy machine delays the acks, which costs more. ScaleWorkload checks the tight bound.
         self.assertLessEqual(per_message, 10)
         return numbers
 
-    def test_one_handler_gets_5000_in_order(self):
-        self.assertEqual(list(range(5000)), self.drain(1))
+    def test_one_handler_gets_a_backlog_in_order(self):
+        self.assertEqual(list(range(self.count)), self.drain(1))
 
-    def test_two_handlers_get_5000(self):
+    def test_two_handlers_get_a_backlog(self):
         self.drain(2)
 
     def test_four_slow_handlers_share_the_queue(self):
@@ -183,7 +185,7 @@ class Durability(ScaleCase):
 
     def test_what_was_sent_survives_a_kill_at_once(self):
         scale_client.queue_size(self.kombu_url, self.name)
-        for count in (1, 5000):
+        for count in (1, sized(1000, 5000)):
             scale_client.send_messages(self.kombu_url, self.name,
                                        scale_client.messages(range(count)))
             self.kill_and_restart()

@@ -6,8 +6,9 @@ import leveret_broker
 from cluster_nodes import Cluster, OperateCase, connect, hang_up
 from leveret_broker import LEVERET, needs_own_broker, spawn
 from polling import await_true
+from volumes import sized
 
-MESSAGES = 30_000
+MESSAGES = sized(10_000, 30_000)
 
 
 @needs_own_broker

@@ -10,6 +10,7 @@ import leveret_broker
 from cluster_nodes import OperateCase, connect, hang_up
 from polling import await_true
 from shovel_case import PERSISTENT, bodies, numbered, publish
+from volumes import sized
 
 NAMES = ("a", "b", "c")
 
@@ -156,7 +157,7 @@ class LeavingSubscribers(OperateCase):
         self.ctl(members.nodes[0], "set_parameter", "shovel", "s", json.dumps({
             "src-uri": "amqp://", "src-queue": "in",
             "dest-uri": "amqp://", "dest-exchange": "amq.fanout"}))
-        for turn in range(60):
+        for turn in range(sized(24, 60)):
             subscriber = connect(members.nodes[turn % 3])
             subscribing = subscriber.channel()
             queue = subscribing.queue_declare("", exclusive=True).method.queue

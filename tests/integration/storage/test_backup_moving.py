@@ -9,8 +9,11 @@ import released
 from cluster_nodes import Cluster, OperateCase, connect, hang_up
 from leveret_broker import Broker, needs_own_broker
 from polling import await_true
+from volumes import sized
 
 QUEUES = ("expiring", "due", "retried", "dead")
+# By the time so many messages are confirmed, the first ones have begun to move.
+HEAD_START = sized(300, 600)
 
 
 def dead_letters_to(queue):
@@ -112,7 +115,7 @@ class MovingMessagesTest(OperateCase):
     def test_the_backup_of_each_node_has_them(self):
         cluster = self.cluster(replicate="durable")
         traffic = self.start_traffic(cluster)
-        traffic.await_more(600)
+        traffic.await_more(HEAD_START)
         promised = []
         for node in cluster.nodes:
             promised.append(traffic.await_more(30))
@@ -127,7 +130,7 @@ class MovingMessagesTest(OperateCase):
         traffic = self.start_traffic(cluster)
         node = cluster.nodes[0]
         cluster.nodes[2].broker.kill()  # Now each commit needs the first node's disk.
-        promised = traffic.await_more(600)
+        promised = traffic.await_more(HEAD_START)
         cluster.kill()
         (node.data / "without-damaged-tables").touch()
         cluster.start([node])

@@ -25,9 +25,10 @@ from cluster_nodes import Cluster, hang_up
 from file_faults import ctl
 from leveret_broker import Broker, main, needs_own_broker
 from polling import await_true
+from volumes import sized
 
 FIRST_SEED = int(os.environ.get("LEVERET_SEED", "1"))
-SEEDS = range(FIRST_SEED, FIRST_SEED + int(os.environ.get("LEVERET_SEEDS", "2")))
+SEEDS = range(FIRST_SEED, FIRST_SEED + int(os.environ.get("LEVERET_SEEDS", sized(1, 2))))
 MEMORY_KIB = 128 << 10
 SETTINGS = ["journal.size=8MB", "disk_free_limit.absolute=1MB",
             f"total_memory_available_override_value={MEMORY_KIB}KiB"]
