@@ -35,8 +35,8 @@ RULES = [
      ("api/queue_names.h", "api/queue_role.cc", "api/tables.h", "definitions/conversions.cc",
       "topology/queue_attributes.h")),
     ("a queue's name says nothing about its kind: add a role",
-     r"\b(queue|entry|found|known)(\.|->)(entry\.)?name\)?\.(starts_with|ends_with|contains|find)\(",
-     ()),
+     r"\b(queue|entry|found|known)(\.|->)(entry\.)?name\)?"
+     r"\.(starts_with|ends_with|contains|find)\(", ()),
 ]
 
 
