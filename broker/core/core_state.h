@@ -284,7 +284,8 @@ private:
     bool admits_method(ChannelState& channel, Command& command);
     /// Runs a command that is about a queue, and waits and fails like the method M.
     template <class M, class Command, class Component>
-    void perform_like(ChannelState& channel, Command& command, ByteView queue, Component& component);
+    void perform_like(ChannelState& channel, Command& command, ByteView queue,
+                      Component& component);
     Done check_write(const ChannelState& channel, const RoutingTarget& target);
     void publish_once(ChannelState& channel, PublishOnce& command);
     /// `last`: of many commands in one batch.

@@ -18,7 +18,9 @@ public:
         awaited_ = job_.methods.size() + (job_.publish || job_.refusal ? 1 : 0);
         for (amqp::Method& method : job_.methods) session_.perform(channel_, std::move(method));
         if (job_.publish) session_.publish(channel_, 1, std::move(job_.publish), true);
-        if (job_.refusal) session_.refuse_publish(channel_, job_.refusal->first, job_.refusal->second);
+        if (job_.refusal) {
+            session_.refuse_publish(channel_, job_.refusal->first, job_.refusal->second);
+        }
         advance();
         session_.flush();
     }
