@@ -44,38 +44,37 @@ Path EndMark::find_permission(Lsn first, Lsn last) const {
     return {};
 }
 
-Result<void> EndMark::check(Lsn last) {
+Result<void> EndMark::check(Lsn last, bool is_at_bad_block) {
     const Lsn marked = load();
-    value_ = last;
-    if (marked <= last) {
-        (void)write();
-        return {};
-    }
+    if (marked <= last && !is_at_bad_block) return {};
     const Lsn first{last.value() + 1};
-    const Path permission = find_permission(first, marked);
-    if (permission.empty()) {
-        return Error{
-            ErrorKind::corrupt,
-            fmt::format(
-                "{0} is damaged: its end is missing. The commits {1}-{2} had reached the disk "
-                "(known from {3}); restore the data directory from a copy, or create the empty "
-                "file {0}/without-{1}-{2} to start without what clients published, acknowledged "
-                "and declared in them; everything else is kept",
-                (directory_ / "journal").string(),
-                first.value(),
-                marked.value(),
-                (directory_ / kName).string())};
-    }
-    LVT_TRY(write());
-    LVT_TRY(file_->sync_data());
-    LVT_TRY(fs_.remove(permission));
-    return fs_.sync_directory(permission.parent_path());
+    const Lsn end = std::max(first, marked);
+    permission_ = find_permission(first, end);
+    if (!permission_.empty()) return {};
+    const std::string evidence =
+        marked > last
+            ? fmt::format("had reached the disk (known from {})", (directory_ / kName).string())
+            : "and later ones may be in a block that cannot be read";
+    return Error{
+        ErrorKind::corrupt,
+        fmt::format(
+            "{0} is damaged: its end is missing. The commits {1}-{2} {3}; restore the data "
+            "directory from a copy, or create the empty file {0}/without-{1}-{2} to start without "
+            "what clients published, acknowledged and declared in them; everything else is kept",
+            (directory_ / "journal").string(),
+            first.value(),
+            end.value(),
+            evidence)};
 }
 
-Result<void> EndMark::require(Lsn lsn) {
-    value_ = std::max(load(), lsn);
-    LVT_TRY(write());
-    return file_->sync_data();
+Result<void> EndMark::restart_at(Lsn last) {
+    value_ = last;
+    const Result<void> written = write();
+    if (permission_.empty()) return {};
+    LVT_TRY(written);
+    LVT_TRY(file_->sync_data());
+    LVT_TRY(fs_.remove(permission_));
+    return fs_.sync_directory(permission_.parent_path());
 }
 
 void EndMark::advance(Lsn durable) {

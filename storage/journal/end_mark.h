@@ -24,10 +24,11 @@ public:
     EndMark(Fs& fs, Path directory) : fs_(fs), directory_(std::move(directory)) {}
 
     /// Returns `corrupt` if a commit after `last` has been durable, unless the operator has created
-    /// a file journal/without-A-B that covers the loss. Otherwise it records `last`.
-    [[nodiscard]] Result<void> check(Lsn last);
-    /// Makes this and every later start expect the commit. It must precede check().
-    [[nodiscard]] Result<void> require(Lsn lsn);
+    /// a file journal/without-A-B that covers the loss. A bad block after `last` may hide such a
+    /// commit. It writes nothing.
+    [[nodiscard]] Result<void> check(Lsn last, bool is_at_bad_block);
+    /// Records `last`, which has passed check() and is durable, and uses up the permission.
+    [[nodiscard]] Result<void> restart_at(Lsn last);
     /// Records that `durable` is durable. A failure only leaves the mark behind the journal.
     void advance(Lsn durable);
     Lsn value() const { return value_; }
@@ -42,6 +43,7 @@ private:
     const Path directory_;
     std::unique_ptr<File> file_;
     Lsn value_;
+    Path permission_;
 };
 
 }  // namespace lvt::storage

@@ -25,8 +25,9 @@ Journal::~Journal() {
     ::sem_destroy(&bell_);
 }
 
-Result<Lsn> Journal::open(Lsn applied, const SegmentLog::Visit& visit) {
-    Result<Lsn> last = log_.open(applied, visit);
+Result<Lsn> Journal::open(
+    Lsn applied, const SegmentLog::Visit& visit, const SegmentLog::AcceptEnd& accept_end) {
+    Result<Lsn> last = log_.open(applied, visit, accept_end);
     if (last.has_error()) return last;
     last_ = *last;
     durable_ = last->value();

@@ -29,7 +29,8 @@ public:
     Journal& operator=(const Journal&) = delete;
 
     /// See SegmentLog::open. Before start().
-    Result<Lsn> open(Lsn applied, const SegmentLog::Visit& visit);
+    Result<Lsn> open(
+        Lsn applied, const SegmentLog::Visit& visit, const SegmentLog::AcceptEnd& accept_end = {});
     void start(Events events);
 
     /// `lsn` is the last one plus one. Any one thread; never waits for the disk.

@@ -2,6 +2,7 @@
 // needed no more. No thread of its own: Journal gives it one.
 #pragma once
 
+#include "storage/bad_blocks.h"
 #include "storage/journal/cache_choice.h"
 #include "storage/journal/journal_place.h"
 #include "storage/journal/segment.h"
@@ -39,15 +40,15 @@ public:
         bool seldom_read = false;
     };
     using Visit = std::function<Result<void>(Lsn lsn, ByteView record)>;
+    /// It may refuse the journal's end before anything is cut, deleted or reused, because a disk
+    /// may recover. A bad block is no sign of a torn write, so it may hide confirmed commits.
+    using AcceptEnd = std::function<Result<void>(Lsn last, bool is_at_bad_block)>;
 
     SegmentLog(Fs& fs, SegmentLogOptions options) : fs_(fs), options_(std::move(options)) {}
 
     /// Finds the segments and visits every commit after `applied` in order. Answers the last one (`applied` where there is
     /// none); all of them are durable then. `corrupt`, with file, offset and a way out, where a commit cannot be read that was durable.
-    Result<Lsn> open(Lsn applied, const Visit& visit);
-    /// Returns true if a bad block follows the last commit that open() has found. Unlike wrong
-    /// bytes, it is no sign of a torn write, so it may have held confirmed commits.
-    bool ended_at_bad_block() const { return ended_at_bad_block_; }
+    Result<Lsn> open(Lsn applied, const Visit& visit, const AcceptEnd& accept_end = {});
 
     // The writer's thread.
 
@@ -131,7 +132,9 @@ private:
         std::vector<SegmentPtr> headless;
         /// Of the last segment that was replayed.
         SegmentEnd end;
+        bool has_unreadable_header = false;
     };
+    static bool ends_at_bad_block(const Found& found);
     /// A commit that was durable, and cannot be read.
     struct Gap {
         /// Where it should be; null where no segment is there for it.
@@ -144,7 +147,7 @@ private:
     };
 
     Result<Found> find_segments();
-    Result<SegmentPtr> open_segment(const Path& path);
+    Result<SegmentPtr> open_segment(const Path& path, const DamageObserver& on_damage);
     Result<std::optional<Gap>> replay(Found& found, Lsn applied, Lsn& expected, const Visit& visit);
     Result<SegmentEnd> replay_segment(
         Segment& segment, Lsn limit, Lsn& expected, const Visit& visit);
@@ -210,7 +213,6 @@ private:
     std::size_t stage_lent_bytes_ = 0;
     std::uint64_t stage_offset_ = 0;
     Lsn last_written_;
-    bool ended_at_bad_block_ = false;
     CacheChoice cache_;
 
     mutable std::mutex mutex_;

@@ -30,7 +30,7 @@ std::uint64_t number_of(std::string_view name) {
 
 }  // namespace
 
-Result<Lsn> SegmentLog::open(Lsn applied, const Visit& visit) {
+Result<Lsn> SegmentLog::open(Lsn applied, const Visit& visit, const AcceptEnd& accept_end) {
     LVT_TRY(fs_.make_directory(options_.dir));
     // A killed process may have left names that nothing has made durable.
     LVT_TRY(fs_.sync_directory(options_.dir));
@@ -43,6 +43,7 @@ Result<Lsn> SegmentLog::open(Lsn applied, const Visit& visit) {
             continue;
         }
         last_written_ = Lsn{expected.value() - 1};
+        if (accept_end) LVT_TRY(accept_end(last_written_, ends_at_bad_block(found)));
         LVT_TRY(go_on(found, expected));
         for (SegmentPtr& segment : found.headless) give_back(std::move(segment));
         for (SegmentPtr& segment : found.segments) {
@@ -53,6 +54,15 @@ Result<Lsn> SegmentLog::open(Lsn applied, const Visit& visit) {
     }
 }
 
+bool SegmentLog::ends_at_bad_block(const Found& found) {
+    if (found.segments.empty()) return found.has_unreadable_header;
+    if (found.end.closed) return false;
+    const Segment& newest = *found.segments.back();
+    return found.has_unreadable_header ||
+           RecordScanner(*newest.file, newest.size, newest.header.generation, found.end.offset)
+               .is_at_bad_block();
+}
+
 Result<SegmentLog::Found> SegmentLog::find_segments() {
     LVT_TRY_ASSIGN(const std::vector<std::string>& names, fs_.list(options_.dir));
     Found found;
@@ -60,7 +70,8 @@ Result<SegmentLog::Found> SegmentLog::find_segments() {
         const std::uint64_t number = number_of(name);
         if (number == 0) continue;
         next_file_ = std::max(next_file_, number + 1);
-        LVT_TRY_ASSIGN(auto&& opened, open_segment(options_.dir / name));
+        const auto note = [&found](const Error&) { found.has_unreadable_header = true; };
+        LVT_TRY_ASSIGN(auto&& opened, open_segment(options_.dir / name, note));
         const bool headless = opened->header.generation == 0;
         (headless ? found.headless : found.segments).push_back(std::move(opened));
     }
@@ -74,7 +85,8 @@ Result<SegmentLog::Found> SegmentLog::find_segments() {
     return found;
 }
 
-Result<SegmentLog::SegmentPtr> SegmentLog::open_segment(const Path& path) {
+Result<SegmentLog::SegmentPtr> SegmentLog::open_segment(
+    const Path& path, const DamageObserver& on_damage) {
     LVT_TRY_ASSIGN(auto&& file, fs_.open(path, OpenMode::existing));
     auto segment = std::make_shared<Segment>();
     segment->path = path;
@@ -82,7 +94,7 @@ Result<SegmentLog::SegmentPtr> SegmentLog::open_segment(const Path& path) {
     LVT_TRY_ASSIGN(segment->size, segment->file->size());
     segment->sealed = true;
     char octets[kSegmentHeaderBytes];
-    LVT_TRY_ASSIGN(const std::size_t got, read_past_damage(*segment->file, 0, octets));
+    LVT_TRY_ASSIGN(const std::size_t got, read_past_damage(*segment->file, 0, octets, on_damage));
     const Result<SegmentHeader> header = decode_segment_header({octets, got});
     if (header.has_value()) {
         segment->header = *header;
@@ -197,9 +209,6 @@ Result<void> SegmentLog::go_on(const Found& found, Lsn expected) {
         LVT_TRY_ASSIGN(const auto& stale, behind.find({}));
         if (stale.has_value()) LVT_TRY(clear(*newest, end.offset));
     } else {
-        ended_at_bad_block_ =
-            RecordScanner(file, newest->size, newest->header.generation, end.offset)
-                .is_at_bad_block();
         LVT_TRY_ASSIGN(auto&& doubtful, read_doubtful(*newest, end));
         // Records that were never synced may be behind, and would count behind new ones.
         LVT_TRY(file.truncate(end.offset));

@@ -107,16 +107,17 @@ Result<Lsn> RocksStore::recover(RecoveryVisitor& visitor) {
 
 /// Twice: only when all is known that was settled is it known what is there.
 Result<Lsn> RocksStore::replay(RecoveryVisitor& visitor) {
-    Result<Lsn> last = journal_.open(cold_.applied_at_start(), [&](Lsn lsn, ByteView record) {
+    const auto visit = [&](Lsn lsn, ByteView record) {
         (void)ballast_.count_data(record.size());
         ledger_.reserve(lsn, record_room(record.size()));
         return visitor.on_commit(lsn, record);
-    });
+    };
+    const auto accept_end = [this](Lsn end, bool is_at_bad_block) {
+        return store_.options.marks_end ? end_mark_.check(end, is_at_bad_block) : Result<void>();
+    };
+    Result<Lsn> last = journal_.open(cold_.applied_at_start(), visit, accept_end);
     if (last.has_error()) return last;
-    if (store_.options.marks_end) {
-        if (journal_.log().ended_at_bad_block()) LVT_TRY(end_mark_.require(Lsn{last->value() + 1}));
-        LVT_TRY(end_mark_.check(*last));
-    }
+    if (store_.options.marks_end) LVT_TRY(end_mark_.restart_at(*last));
     appended_ = last->value();
     LVT_TRY(reader_.recover(cold_.applied_at_start(), *last, visitor));
     return last;

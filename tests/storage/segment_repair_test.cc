@@ -6,6 +6,8 @@
 
 #include <gtest/gtest.h>
 
+#include <map>
+
 namespace lvt::storage {
 namespace {
 
@@ -181,8 +183,28 @@ TEST_P(Damaged, OnlyWrongBytesInTheLastCommitPassForATornWrite) {
     damage("segment-3", middle_of(kCommits, 31));
     SegmentLog log(fs, options());
     const auto ignore = [](Lsn, ByteView) { return Result<void>(); };
-    EXPECT_EQ(log.open(Lsn{0}, ignore).value(), Lsn{kCommits - 1});
-    EXPECT_EQ(log.ended_at_bad_block(), takes_whole_block());
+    std::optional<bool> ends_at_bad_block;
+    const auto accept = [&](Lsn, bool is_at_bad_block) {
+        ends_at_bad_block = is_at_bad_block;
+        return Result<void>();
+    };
+    EXPECT_EQ(log.open(Lsn{0}, ignore, accept).value(), Lsn{kCommits - 1});
+    EXPECT_EQ(ends_at_bad_block, takes_whole_block());
+}
+
+TEST_P(Damaged, ARefusedEndStaysAsItIs) {
+    damage("segment-3", middle_of(kCommits, 31));
+    const auto sizes = [&] {
+        std::map<std::string, std::uint64_t> all;
+        for (const auto names = fs.list(kDamagedDir); const std::string& name : *names)
+            all[name] = fs.open(kDamagedDir / name, OpenMode::existing).value()->size().value();
+        return all;
+    };
+    const auto before = sizes();
+    const auto ignore = [](Lsn, ByteView) { return Result<void>(); };
+    const auto refuse = [](Lsn, bool) { return Result<void>(Error{ErrorKind::corrupt, "no"}); };
+    EXPECT_EQ(SegmentLog(fs, options()).open(Lsn{0}, ignore, refuse).error().message, "no");
+    EXPECT_EQ(sizes(), before);
 }
 
 TEST_P(Damaged, APermissionForOtherCommitsDoesNotCount) {

@@ -408,6 +408,15 @@ TEST_F(StoreDamage, AMissingTableNeedsTheOperatorsPermission) {
     EXPECT_FALSE(files::exists(options_.dir / kTableLossPermission));
 }
 
+TEST_F(StoreDamage, AJournalWithoutAReadableBlockIsNotEmpty) {
+    write(0, 0);
+    files::remove(options_.dir / "last-commit");
+    for (const Path& segment : files_below(options_.dir / "journal"))
+        for (std::uint64_t at = 0; at < files::file_size(segment); at += kBlockBytes)
+            damage_file(Damage::bad_block, segment, at);
+    EXPECT_TRUE(InspectedStore(options_).open().error().message.contains("journal/without-"));
+}
+
 TEST_F(StoreDamage, AJournalThatHasLostItsEndNeedsTheOperatorsPermission) {
     write(0, 0);
     files::remove_all(options_.dir / "journal");
