@@ -17,8 +17,9 @@ namespace {
 constexpr Milliseconds kElectionStep{40};
 /// Heartbeats cause most wake-ups of an idle node. Three of these fit into the leader's lease.
 constexpr unsigned kShardHeartbeatMs = 80;
-/// The log grows up to this size while the member copies the queues.
-constexpr std::size_t kBytesWhileBehind = std::size_t{64} * 1024 * 1024;
+/// While the member copies the queues, its log grows up to this many times its usual size. That
+/// size follows the memory and the volume, so the log leaves room for the copy.
+constexpr std::size_t kLogsWhileBehind = 4;
 /// The member stands for election this much later than members that could run the queues at once.
 constexpr std::uint64_t kCandidacyDelayMs = 1500;
 /// The same holds for a node that has not joined, which can take a few seconds.
@@ -201,7 +202,8 @@ bool ShardReplica::admits_while_behind(const cluster::Message& message) {
     // The leader sends dropped entries again. A leader that does not run the queues yet adds no
     // messages, and may need this member to commit its first entry.
     const bool has_leader = place().server != cluster::NodeId{};
-    return !grows_log || !has_leader || group_.log().bytes() <= kBytesWhileBehind;
+    return !grows_log || !has_leader ||
+           group_.log().bytes() <= kLogsWhileBehind * core_.options.shard_log_bytes_max;
 }
 
 bool ShardReplica::is_backed_up(const cluster::Message& message) const {
