@@ -57,7 +57,8 @@ void discard_damaged(const CallPtr& call) {
         loop.post([run, repaired] {
             if (repaired.has_error()) return run->call->internal_error(repaired.error().message);
             run->call->topology().for_each_queue([&](const Queue& queue) {
-                if (queue.order.cold().active()) run->queues.push_back(queue.uid);
+                if (queue.order.cold().active() || queue.is_damaged())
+                    run->queues.push_back(queue.uid);
             });
             check_next_queue(run);
         });

@@ -42,6 +42,7 @@ bool DiscardJob::step(Queue& queue) {
             queue.entry.vhost->name(),
             reply_.count);
     }
+    paging_.retry_pages(queue);
     // The end of this read resumes the queue's consumers and its waiting channels.
     if (std::exchange(queue.damaged_at, 0) != 0 && cold.active()) paging_.request_page_in(queue);
     return true;

@@ -94,7 +94,8 @@ void note_damaged_page(CoreContext& core, Queue& queue) {
     core.log.log(
         LogLevel::critical,
         "{}. The queue delivers nothing from there on until it is purged, fails over, or the "
-        "broker restarts",
+        "broker restarts. If the disk has recovered, 'leveret ctl discard_damaged_messages' reads "
+        "them again",
         text);
 }
 

@@ -488,6 +488,16 @@ Queue* Paging::on_arrived(std::optional<Pages::Arrived> page) {
     return queue;
 }
 
+void Paging::retry_pages(Queue& queue) {
+    if (!std::exchange(queue.has_damaged_page, false)) return;
+    core_.list_to_run(queue);
+    const PendingDeadLetters* const pending = queue.pending_dead_letters.get();
+    if (!pending) return;
+    pending->for_each_page([&](storage::PageId id) {
+        if (pending->is_loading(id) && !pages_.is_loading(id)) pages_.load(id);
+    });
+}
+
 void Paging::drop_pages(const Queue& queue) {
     queue.order.for_each_page([this](const QueuePage& page) { pages_.drop(page.id); });
     if (queue.delayed)

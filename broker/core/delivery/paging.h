@@ -49,6 +49,8 @@ public:
     void load_page(Queue& queue, std::optional<storage::PageId> page);
     /// Pages in only these messages of a page. `positions` must ascend.
     void load_only(Queue& queue, storage::PageId page, std::vector<storage::Seq> positions);
+    /// Lets a queue that a damaged page has stopped try to read that page again.
+    void retry_pages(Queue& queue);
     /// Drops the pages of a queue that is being purged or deleted.
     void drop_pages(const Queue& queue);
     std::vector<storage::SeqRun> stored_runs(storage::PageId page) const {

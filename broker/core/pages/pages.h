@@ -28,6 +28,7 @@ public:
     void put(const Queue& queue, storage::PageId id, std::vector<QueuedMessage> entries);
     /// Requests the page. One of the replies to this returns it, unless it is dropped meanwhile.
     void load(storage::PageId id);
+    bool is_loading(storage::PageId id) const { return !pages_.at(id).loading.empty(); }
     std::vector<Arrived> on_block(const LoadedPage& block);
     std::optional<Arrived> on_read(LoadedBatch batch);
     void drop(storage::PageId id);

@@ -72,8 +72,7 @@ class Scratch(BrokerCase):
     durable = True
     settings = ("vm_memory_high_watermark.absolute=200MB",)
 
-    def test_a_damaged_page_stops_only_its_queue_and_a_restart_has_the_persistent_messages(self):
-        bodies = random_bodies(200)
+    def fill_scratch(self, bodies):
         raw = raw_amqp.RawConnection(self.broker.host_port)
         raw.declare_queue("q")
         for body in bodies:
@@ -83,7 +82,27 @@ class Scratch(BrokerCase):
         scratch = self.broker.data_dir / "scratch"
         await_true(lambda: scratch.exists() and scratch.stat().st_size > 2 * MB,
                    self.broker.log_text)
+        return scratch
+
+    def test_a_page_that_can_be_read_again_loses_nothing(self):
+        scratch = self.fill_scratch(random_bodies(200))
+        block = scratch.read_bytes()[MB:MB + 4096]
         damage(scratch, MB)
+        count = 0
+        with pika.BlockingConnection(pika.URLParameters(self.broker.url)) as connection:
+            channel = connection.channel()
+            with self.assertRaisesRegex(pika.exceptions.ChannelClosed, "damaged messages"):
+                while channel.basic_get("q", auto_ack=True)[2]:
+                    count += 1
+        with open(scratch, "r+b", buffering=0) as file:
+            os.pwrite(file.fileno(), block, MB)
+        subprocess.run([LEVERET, "ctl", "--data-dir", self.broker.data_dir,
+                        "discard_damaged_messages"], check=True, capture_output=True)
+        self.assertEqual(400 - count, len(list(consume(self.broker, 400 - count))))
+
+    def test_a_damaged_page_stops_only_its_queue_and_a_restart_has_the_persistent_messages(self):
+        bodies = random_bodies(200)
+        damage(self.fill_scratch(bodies), MB)
         received = set()
         with pika.BlockingConnection(pika.URLParameters(self.broker.url)) as connection:
             channel = connection.channel()
