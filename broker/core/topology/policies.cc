@@ -8,6 +8,17 @@
 #include <utility>
 
 namespace lvt::broker {
+namespace {
+
+/// Returns true if this part of a pattern begins with an anchor, a class or a capturing group.
+bool starts_with_atom(ByteView part) {
+    const char second = part.size() > 1 ? part[1] : '?';
+    if (part[0] == '(') return !ByteView("?*").contains(second);
+    if (part[0] == '\\') return ByteView("dswDSW").contains(second);
+    return ByteView("$.[").contains(part[0]);
+}
+
+}  // namespace
 
 Bytes literal_prefix(ByteView pattern) {
     constexpr ByteView kSpecial = "\\^$.[]()?*+{}";
@@ -22,7 +33,7 @@ Bytes literal_prefix(ByteView pattern) {
         rest.remove_prefix(is_escaped ? 2 : 1);
     }
     // Anything else may make the last character optional, as in "a?" or "a(?#note)*".
-    if (!prefix.empty() && !rest.empty() && !ByteView("$.[").contains(rest[0])) prefix.pop_back();
+    if (!prefix.empty() && !rest.empty() && !starts_with_atom(rest)) prefix.pop_back();
     return prefix;
 }
 

@@ -13,7 +13,8 @@ namespace {
 
 using QuestionKind = AccessQuestion::Kind;
 
-/// The value of such a key names an exchange or a route for the messages of the policy's subjects.
+/// Such a key decides where the messages of the policy's subjects go, or sends them to the
+/// dead-letter exchange that a queue has already.
 struct ForwardingKey {
     ByteView name;
     QuestionKind subject;
@@ -22,6 +23,12 @@ struct ForwardingKey {
 constexpr ForwardingKey kForwardingKeys[] = {
     {"dead-letter-exchange", QuestionKind::queue},
     {"dead-letter-routing-key", QuestionKind::queue, false},
+    {"delivery-limit", QuestionKind::queue, false},
+    {"max-length", QuestionKind::queue, false},
+    {"max-length-bytes", QuestionKind::queue, false},
+    {"message-ttl", QuestionKind::queue, false},
+    {"overflow", QuestionKind::queue, false},
+    {"poison-returns", QuestionKind::queue, false},
     {"alternate-exchange", QuestionKind::exchange}};
 
 Bytes name_in_permissions(ByteView name) { return Bytes(name.empty() ? "amq.default" : name); }

@@ -47,15 +47,17 @@ class StatedRights(ManagementCase):
 
     def test_a_policy_that_moves_messages_may_match_only_what_its_author_reads(self):
         self.permit(write=SHOP, read=r"^(shop\.|own$)")
-        for definition in (DEAD, ALTERNATE, {"dead-letter-routing-key": "k"}):
-            for pattern in (SHOP, r"^shop\.a.*", "^own$", r"^(shop\.|own$)"):
+        for definition in (DEAD, ALTERNATE, {"dead-letter-routing-key": "k"}, {"max-length": 0},
+                           {"message-ttl": 0}):
+            for pattern in (SHOP, r"^shop\.a.*", r"^shop\.(.*)", r"^shop\.\d+$", "^own$",
+                            r"^(shop\.|own$)"):
                 self.assertTrue(self.may_set(pattern, definition), pattern)
             for pattern in ("", ".*", "^later$", "^own", "^shop", r"shop\.", r"^shop\.|later",
                             r"^shop\.?"):
                 self.assertFalse(self.may_set(pattern, definition), pattern)
         self.assertFalse(self.may_set(SHOP, {"dead-letter-exchange": ""}))
         self.assertFalse(self.may_set(SHOP, {"alternate-exchange": "other"}))
-        self.assertTrue(self.may_set(".*", {"max-length": 5}))
+        self.assertTrue(self.may_set(".*", {"queue-mode": "lazy"}))
         self.permit(write=SHOP, read=".*")
         self.assertTrue(self.may_set("a|b", DEAD | ALTERNATE))
 

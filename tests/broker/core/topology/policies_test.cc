@@ -30,6 +30,9 @@ TEST(Policies, ALiteralPrefixEndsBeforeAnythingOptional) {
     EXPECT_EQ(literal_prefix(R"(^shop\.orders$)"), "shop.orders");
     EXPECT_EQ(literal_prefix(R"(^shop\..*)"), "shop.");
     EXPECT_EQ(literal_prefix("^shops?"), "shop");
+    EXPECT_EQ(literal_prefix("^shops(?#note)*"), "shop");
+    EXPECT_EQ(literal_prefix("^shop(s)?"), "shop");
+    EXPECT_EQ(literal_prefix(R"(^shop-\d*)"), "shop-");
     EXPECT_EQ(literal_prefix("^shop|bank"), "");
     EXPECT_EQ(literal_prefix("shop"), "");
 }
