@@ -103,6 +103,7 @@ constexpr RenamedTerm kMqttTerms[] = {
     {"rabbitmq_web_mqtt.", "web_mqtt."},
     {"rabbitmq_web_mqtt.tcp_config", "web_mqtt.tcp"},
     {"rabbitmq_web_mqtt.ssl_config", "web_mqtt.ssl"},
+    {"rabbitmq_web_mqtt.strict_transport_security", "web_mqtt.hsts.policy"},
 };
 
 constexpr std::string_view kMqttColumns =

@@ -82,6 +82,7 @@ constexpr RenamedTerm kStompTerms[] = {
     {"rabbitmq_web_stomp.", "web_stomp."},
     {"rabbitmq_web_stomp.tcp_config", "web_stomp.tcp"},
     {"rabbitmq_web_stomp.ssl_config", "web_stomp.ssl"},
+    {"rabbitmq_web_stomp.strict_transport_security", "web_stomp.hsts.policy"},
 };
 
 constexpr std::string_view kStompColumns =

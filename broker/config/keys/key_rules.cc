@@ -306,6 +306,8 @@ bool names_port_or_file(std::string_view key) {
         "management.ssl.",
         "management.enabled",
         "management.listener.ssl",
+        "management.listeners.",
+        "prometheus.listeners.",
         "prometheus.tcp.",
         "prometheus.ssl.",
         "prometheus.enabled"};

@@ -184,7 +184,7 @@ private:
             const std::string meant = nearest_key(key);
             return reject(meant.empty() ? key : meant, result.error());
         }
-        if (names_port_or_file(key) && !is_unsupported_key(key))
+        if (names_port_or_file(key) && (key.contains(".listeners.") || !is_unsupported_key(key)))
             return reject(key, result.error());
         faults_.add_if_used(key, result.error().message);
         faults_.mark_rejected(key);

@@ -69,6 +69,14 @@ std::string place_of_complaint(const std::filesystem::path& path, std::string_vi
     return line ? fmt::format("{}:{}", path.string(), *line) : path.string();
 }
 
+/// Returns true if the script sets the variable from another one, or from a command's output.
+bool computes(std::string_view script, const std::string& name) {
+    return std::ranges::any_of(split(script, '\n'), [&](std::string_view line) {
+        const std::size_t at = line.find(name + '=');
+        return at < line.find('#') && line.find_first_of("$`", at) != std::string_view::npos;
+    });
+}
+
 /// A name without the prefix counts only if the script sets it, and the name with it is empty.
 ShellVariables with_changes(
     ShellVariables variables, const ShellVariables& result, std::string_view script) {
@@ -121,9 +129,10 @@ Result<EnvironmentFile> run_environment_file(
     if (complaints.empty()) return out;
     constexpr std::string_view kFailed = "a command has failed; run the file with sh to see why";
     for (const auto& [name, value] : out.variables)
-        if (value.empty() && std::ranges::contains(kGuardedVariables, name) &&
-            script.contains(name.substr(kPrefix.size()) + '='))
-            return fault(place, fmt::format("{} is empty, and {}", name, kFailed));
+        if (std::ranges::contains(kGuardedVariables, name) &&
+            (value.empty() || value.ends_with('@')) &&
+            computes(script, name.substr(kPrefix.size())))
+            return fault(place, fmt::format("{} is incomplete, and {}", name, kFailed));
     out.warnings.push_back(fault(place, kFailed).message);
     return out;
 }

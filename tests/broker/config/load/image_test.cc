@@ -198,6 +198,7 @@ TEST_F(ImageTest, AShellRunsRabbitmqEnvConf) {
         "if true; then NODE_PORT=${NODE_PORT:-1}; fi\n"
         "MNESIA_DIR=$MNESIA_BASE/a\n"
         "ERL_PATH=`no-such-program`\n"
+        "NODE_IP_ADDRESS=\n"
         "echo noise\n");
     const mode_t before = ::umask(0);
     const Config config = start({{"NODE_PORT", "2"}, {"DEFAULT_USER", "not-in-the-file"}});
@@ -212,7 +213,11 @@ TEST_F(ImageTest, AShellRunsRabbitmqEnvConf) {
 
 TEST_F(ImageTest, RabbitmqEnvConfStopsTheStartIfAValueIsLost) {
     for (const std::string line :
-         {"if true; then", "DEFAULT_PASS='s3cret", "exit 0", "NODE_IP_ADDRESS=$(s3cret)"}) {
+         {"if true; then",
+          "DEFAULT_PASS='s3cret",
+          "exit 0",
+          "NODE_IP_ADDRESS=$(s3cret)",
+          "NODENAME=a@`s3cret`"}) {
         put("etc/rabbitmq/rabbitmq-env.conf", "\n" + line);
         const std::string said = refusal();
         EXPECT_TRUE(said.starts_with("DIR/etc/rabbitmq/rabbitmq-env.conf:")) << said;

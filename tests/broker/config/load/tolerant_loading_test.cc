@@ -64,6 +64,16 @@ TEST_F(TolerantLoading, TheNumberOfErrorsIsLimited) {
     EXPECT_TRUE(said.ends_with("only the first 100 errors are shown"));
 }
 
+TEST_F(TolerantLoading, ARefusedListenerStopsTheStartBecauseItWouldTurnItsPartOn) {
+    for (const std::string name : {"management", "prometheus"}) {
+        sources_.files.clear();
+        file(name + ".listeners.tcp.1 = 127.0.0.1:1\n");
+        EXPECT_TRUE(error().contains(name + ".tcp.port")) << error();
+        terms("{rabbitmq_" + name + ", [{ssl_listeners, [1]}]}");
+        EXPECT_TRUE(error().contains(name + ".ssl.port")) << error();
+    }
+}
+
 TEST_F(TolerantLoading, ALineStopsTheStartOnlyIfItsPartIsOn) {
     const std::pair<std::string, std::string> cases[] = {
         {"mqtt.max_connections = 5", "mqtt.enabled = true"},
