@@ -10,6 +10,8 @@ namespace {
 constexpr ByteView kWillQueuePrefix = "mqtt-will-";
 /// The queue expires this long after its will.
 constexpr std::int64_t kWillQueueSpareMs = 60'000;
+/// A will that is due this soon gets no record, because its queue may publish it meanwhile.
+constexpr std::uint64_t kWillConversionMs = 2000;
 
 }  // namespace
 
@@ -84,6 +86,8 @@ void WillQueues::read_will(const Bytes& key, const Found& found) {
             .qos = traits.qos,
             .delay_s = found.delay_s,
             .due_ms = message.published_at_ms() + std::uint64_t{found.delay_s} * 1000};
+        if (will.due_ms <= parts_.message_ms() + kWillConversionMs)
+            return finish(key, found, false);
         append_mqtt_properties(will.properties, message, parts_.config, parts_.now.wall);
         store_unless_replaced(key, found, will);
     };

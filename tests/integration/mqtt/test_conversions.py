@@ -10,13 +10,17 @@ WILL_DELAY_S = 3600
 WEEK_MS = 7 * 24 * 3600 * 1000
 
 
-@needs_own_broker
-class Conversions(MqttCase):
+class OldDataCase(MqttCase):
+    downtime_s = 0
+
     def new_broker(self):
         self.written_s = released.Release("85e4485").unpack("conversions", self.directory / "data")
-        self.broker_env = released.clock_at(self.written_s, self.directory)
+        self.broker_env = released.clock_at(self.written_s + self.downtime_s, self.directory)
         return super().new_broker()
 
+
+@needs_own_broker
+class Conversions(OldDataCase):
     def test_a_waiting_will_gets_its_record_and_a_users_queue_stays(self):
         await_true(lambda: not {"mqtt-will-away", "mqtt-will-back"} & set(self.queues()))
         self.assertIn("due_at", self.get("/mqtt/clients/%2F/away")["will"])
@@ -46,6 +50,18 @@ class Conversions(MqttCase):
             later = connection.channel().queue_declare("", durable=True, arguments=arguments)
         self.restart_with()
         self.assertEqual({converted: None, later.method.queue: WEEK_MS}, expiries())
+
+
+@needs_own_broker
+class LateConversion(OldDataCase):
+    downtime_s = WILL_DELAY_S + 5
+
+    def test_a_will_that_is_due_already_is_published_once(self):
+        watcher = self.client("watcher", present=True, clean=False, properties=LASTING)
+        self.assertEqual({b"away", b"back"}, {self.receive(watcher).payload for _ in range(2)})
+        await_true(lambda: self.queues()["mqtt-will-away"]["messages"] == 0)
+        self.publish(self.client("other"), "gone/nobody", "last")
+        self.assertEqual(b"last", self.receive(watcher).payload)
 
 
 if __name__ == "__main__":
