@@ -117,6 +117,8 @@ void SessionMethods::perform(LaneIndex lane, CloseChannel& command) {
     if (!requeue_.return_most(*channel, command.progress))
         return sessions_.yield(*channel, std::move(command));
     tear_down(*channel, command.progress);
+    // Its client has finished with it, and only the broker still waits.
+    channel->is_exempt = channel->session->has_exempt_channels = true;
     const Ticket ticket = channel->last_ticket;
     if (channel->remote &&
         remote_.ends_elsewhere(*channel, {ticket, key_of(*channel), Waiter::ChannelDone{}}))
