@@ -1,4 +1,5 @@
 // Tests how the next leader answers the publishes to a queue that rejects them when it is full.
+#include "broker/core/api/queue_names.h"
 #include "broker/core/api/tables.h"
 #include "tests/broker/core/support/remote_queue_fixture.h"
 
