@@ -125,7 +125,7 @@ TEST_F(StrictLoading, ARestrictionThatTheBrokerLacksIsRefused) {
     }
     for (const auto& [key, turns_on] :
          {std::pair<std::string, std::string>(
-              "auth_oauth2.resource_servers.a.require_exp", "auth_backends.1 = oauth2"),
+              "auth_oauth2.https.crl_check", "auth_backends.1 = oauth2"),
           {"auth_ldap.ssl_options.crl_check", "auth_backends.1 = ldap"},
           {"cluster_formation.etcd.ssl_options.crl_check",
            "cluster_formation.peer_discovery_backend = etcd"}}) {

@@ -76,10 +76,10 @@ TEST_F(TolerantLoading, ARefusedListenerStopsTheStartBecauseItWouldTurnItsPartOn
 
 TEST_F(TolerantLoading, ALineStopsTheStartOnlyIfItsPartIsOn) {
     const std::pair<std::string, std::string> cases[] = {
-        {"mqtt.max_connections = 5", "mqtt.enabled = true"},
+        {"mqtt.max_topic_filter_levels = 5", "mqtt.enabled = true"},
         {"mqtt.prefetch = 100000", "web_mqtt.tcp.port = 1"},
         {"web_mqtt.allow_origins.1 = https://a", "web_mqtt.tcp.port = 1"},
-        {"management.tcp.max_connections = 5", "management.tcp.port = 1"},
+        {"management.definitions.require_json_extension = true", "management.tcp.port = 1"},
         {"trust_store.directory = /d", kTls},
         {"ssl_options.crl_sources.1 = http", kTls},
         {"auth_ldap.anon_auth = true", "auth_backends.1 = ldap"},

@@ -91,7 +91,7 @@ TEST_F(MemoryBudget, APolicyIsChargedForEveryQueueThatMayCopyIt) {
         "/", "p", false, "", "all", 0, amqp::Table().add_string("ha-mode", "all")};
     PutPolicy large = policy;
     large.definition = amqp::Table().add_string("federation-upstream", Bytes(250, 'u'));
-    ASSERT_EQ(broker.administer(import_of_queues(302)).outcome, AdminOutcome::done);
+    ASSERT_EQ(broker.administer(import_of_queues(290)).outcome, AdminOutcome::done);
     EXPECT_TRUE(has_no_room(change(large)));
     EXPECT_EQ(change(policy).outcome, AdminOutcome::done);
 }

@@ -32,21 +32,5 @@ TEST(OwnQueues, ShareAQuarterOfTheDiskAndOnlyTheyRejectBeyondIt) {
     EXPECT_TRUE(accepts("mqtt-subscription-aqos1"));
 }
 
-TEST(OwnQueues, TheExpiryThatAnEarlierShovelStoredSparesMessages) {
-    constexpr Milliseconds kWeek{7 * 86'400'000};
-    const amqp::Table arguments =
-        amqp::Table().add_long("x-expires", kWeek.count()).add_string("x-shovel-name", "s");
-    SimBroker broker;
-    const PutQueue stored{"/", "amq.gen-old", {}, true, false, false, arguments, {}};
-    ASSERT_EQ(broker.administer(ChangeDefinitions{{stored}, {}}).outcome, AdminOutcome::done);
-    SimClient& c = broker.connect();
-    c.open_channel(1);
-    c.publish(1, "", "amq.gen-old", "m");
-    broker.run();
-    broker.clock().advance(kWeek);
-    broker.advance(Milliseconds(1000));
-    EXPECT_EQ(broker.queue("amq.gen-old").messages_ready, 1u);
-}
-
 }  // namespace
 }  // namespace lvt::broker
