@@ -117,8 +117,6 @@ void SessionMethods::perform(LaneIndex lane, CloseChannel& command) {
     if (!requeue_.return_most(*channel, command.progress))
         return sessions_.yield(*channel, std::move(command));
     tear_down(*channel, command.progress);
-    // Its client has finished with it, and only the broker still waits.
-    channel->is_exempt = channel->session->has_exempt_channels = true;
     const Ticket ticket = channel->last_ticket;
     if (channel->remote &&
         remote_.ends_elsewhere(*channel, {ticket, key_of(*channel), Waiter::ChannelDone{}}))
@@ -207,6 +205,8 @@ void SessionMethods::perform(LaneIndex lane, DeliveriesTaken& command) {
 void SessionMethods::tear_down(ChannelState& channel, const std::vector<SlotProgress>& progress) {
     if (!std::exchange(channel.close_logged, true) && channel.session->vhost)
         log_channel_event(core_.events, channel, false);
+    // Its client has finished with it, so it no longer counts while the broker waits for its end.
+    channel.is_exempt = channel.session->has_exempt_channels = true;
     if (channel.reply_slot) replies_.forget(channel);
     if (channel.transaction.under_way) transactions_.finish_at_once();
     // A commit has begun but not applied its acks, and a closing client learns of no channel error.

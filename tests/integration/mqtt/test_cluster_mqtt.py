@@ -195,6 +195,16 @@ class ClusterMqtt(OperateCase):
             device.expect(DISCONNECT)
         self.assertEqual(b"granted", watcher.message_of(watcher.read()).payload)
 
+    def test_two_channels_suffice_for_a_publish_right_after_the_connack(self):
+        for number, node in enumerate(self.nodes * 2):
+            name = f"user{number}"
+            self.ctl(node, "add_user", name, "secret")
+            self.ctl(node, "set_permissions", name, ".*", ".*", ".*")
+            self.ctl(node, "set_user_limits", name, '{"max-channels": 2}')
+            device, _ = self.connect(node, name, login=(name, "secret"))
+            device.send(device.publish_bytes(Message("status", "up", qos=1, packet_id=1)))
+            device.expect(PUBACK)
+
     def test_a_client_id_belongs_to_its_user_at_every_node(self):
         first, second, _ = self.nodes
         self.ctl(second, "add_user", "other", "secret")
