@@ -27,11 +27,11 @@ constexpr std::string_view kPrefix = "RABBITMQ_";
 /// ends each of these. RabbitMQ's users expect the two variables at its top to have values.
 constexpr const char* kShellScript = R"sh(exec 2>/dev/null
 : "${HOSTNAME:=$(uname -n)}" "${MNESIA_BASE:=/var/lib/rabbitmq/mnesia}"
-leveret_run() { eval "unset LEVERET_SCRIPT; $LEVERET_SCRIPT"; }
+leveret_run() { eval "unset leveret_script; $leveret_script"; }
 set -a
 leveret_run 2>&1 >/dev/null || :
 printf '\0'
-LEVERET_UMASK=$(umask) /usr/bin/env -0)sh";
+leveret_umask=$(umask) /usr/bin/env -0)sh";
 
 /// Without these values, the broker would open other ports or other data, or miss its settings.
 constexpr std::string_view kGuardedVariables[] = {
@@ -69,7 +69,7 @@ std::string place_of_complaint(const std::filesystem::path& path, std::string_vi
     return line ? fmt::format("{}:{}", path.string(), *line) : path.string();
 }
 
-/// Returns true if the script sets the variable from another one, or from a command's output.
+/// Returns true if the script sets the variable from another variable or a command's output.
 bool computes(std::string_view script, const std::string& name) {
     return std::ranges::any_of(split(script, '\n'), [&](std::string_view line) {
         const std::size_t at = line.find(name + '=');
@@ -107,7 +107,7 @@ Result<EnvironmentFile> run_environment_file(
     std::string script(without_byte_order_mark(text));
     std::erase(script, '\r');
     ShellVariables environment = inherited;
-    environment["LEVERET_SCRIPT"] = script;
+    environment["leveret_script"] = script;
     const Result<std::string> output =
         program_output({shell_command(path), std::move(environment), kShellTimeout});
     if (output.has_error()) return fault(path, output.error().message);
@@ -119,7 +119,7 @@ Result<EnvironmentFile> run_environment_file(
         result.emplace(one.substr(0, one.find('=')), one.substr(one.find('=') + 1));
     const std::vector<std::string_view> lines = split(complaints, '\n');
     const std::string place = place_of_complaint(path, lines.empty() ? "" : lines.back());
-    const auto umask = result.extract("LEVERET_UMASK");
+    const auto umask = result.extract("leveret_umask");
     if (umask.empty())
         return fault(
             place, "the shell stops before the end of the file; run it with sh to see why");
