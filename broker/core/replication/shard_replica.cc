@@ -18,7 +18,7 @@ constexpr Milliseconds kElectionStep{40};
 /// Heartbeats cause most wake-ups of an idle node. Three of these fit into the leader's lease.
 constexpr unsigned kShardHeartbeatMs = 80;
 /// While the member copies the queues, its log grows up to this many times its usual size. That
-/// size follows the memory and the volume, so the log leaves room for the copy.
+/// size follows the memory and the volume, so that the log leaves room for the copy.
 constexpr std::size_t kLogsWhileBehind = 4;
 /// The member stands for election this much later than members that could run the queues at once.
 constexpr std::uint64_t kCandidacyDelayMs = 1500;

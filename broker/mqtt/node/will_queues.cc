@@ -10,7 +10,7 @@ namespace {
 constexpr ByteView kWillQueuePrefix = "mqtt-will-";
 /// The queue expires this long after its will.
 constexpr std::int64_t kWillQueueSpareMs = 60'000;
-/// A will that is due this soon gets no record, because its queue may publish it meanwhile.
+/// A will that is due this soon gets no record, because its queue could publish it meanwhile.
 constexpr std::uint64_t kWillConversionMs = 2000;
 
 }  // namespace

@@ -5,6 +5,7 @@ from leveret_broker import main, needs_own_broker
 from mqtt_case import MqttCase
 from polling import await_true
 
+CONTENT_TYPE = 3
 LASTING = {"session-expiry": 86400}
 WILL_DELAY_S = 3600
 WEEK_MS = 7 * 24 * 3600 * 1000
@@ -32,9 +33,9 @@ class Conversions(OldDataCase):
         watcher = self.client("watcher", present=True, clean=False, properties=LASTING)
         will = self.receive(watcher)
         self.assertEqual((b"gone/away", b"away", 1), (will.topic, will.payload, will.qos))
-        self.assertEqual(b"text/plain", will.properties["content-type"])
+        self.assertIn((CONTENT_TYPE, b"text/plain"), will.properties)
         self.assertIsNone(self.get("/mqtt/clients/%2F/back")["will"])
-        self.publish(watcher, "gone/nobody", "last")
+        self.publish(self.client("other"), "gone/nobody", "last")
         self.assertEqual(b"last", self.receive(watcher).payload)
         self.assertEqual(1, self.queues()["mqtt-will-monitor"]["messages"])
 

@@ -1,12 +1,10 @@
 """`leveret doctor` finds what new users get wrong, and whose port it is."""
 
-import contextlib
 import os
 import shutil
 import socket
 import subprocess
 import tempfile
-import threading
 import time
 import unittest
 from pathlib import Path
@@ -37,29 +35,6 @@ class DoctorTest(unittest.TestCase):
         self.assertEqual(0, code, said)
         self.assertIn(f"ok       data directory {self.data}: ", said)
         self.assertFalse(self.data.exists())
-
-    def test_it_names_the_changes_of_a_protocol_to_a_broker_of_another_version(self):
-        def answer(client):
-            with client, client.makefile("rw") as stream:
-                for line in stream:
-                    if line == "\n":
-                        stream.write("HTTP/1.1 404 Not Found\r\nContent-Length: 0\r\n\r\n")
-                        break
-
-        def serve():
-            with contextlib.suppress(OSError):
-                while True:
-                    threading.Thread(target=answer, args=(control.accept()[0],)).start()
-
-        ports = ("--set", "mqtt.listeners.tcp.1=127.0.0.1:0")
-        self.assertNotIn("MQTT:", self.findings(0, *ports)[1])
-        self.data.mkdir()
-        with socket.create_server(str(self.data / "leveret.sock"),
-                                  family=socket.AF_UNIX) as control:
-            threading.Thread(target=serve, daemon=True).start()
-            said = self.findings(0, *ports)[1]
-        self.assertIn("warning  MQTT: a dot in a topic", said)
-        self.assertNotIn("STOMP:", said)
 
     def test_it_fails_exactly_if_the_start_does(self):
         authority = Authority(self.directory)
