@@ -52,7 +52,7 @@ pid_t spawn_program(ProgramCall& call, int output) {
 }  // namespace
 
 Result<std::string> program_output(ProgramCall call) {
-    const Error not_started{ErrorKind::io, call.words.front() + " cannot be started"};
+    Error not_started{ErrorKind::io, call.words.front() + " cannot be started"};
     std::array<int, 2> ends{};
     if (::pipe2(ends.data(), O_CLOEXEC) != 0) return not_started;
     const OwnedFd input(ends[0]);
